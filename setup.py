@@ -10,8 +10,6 @@ Both also copy the MQTT broker's packages from the build's environment to shoal.
 the broker's process imports them, so their pins do not touch the user's environment.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import dataclass

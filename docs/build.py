@@ -6,8 +6,6 @@ Links are relative, so the same Markdown works on the site and where the code is
 nothing from other servers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Writes the list of commands in docs/reference/commands.md from the code: python docs/commands.py."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import product
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes the table of features in docs/reference/experiments/engines.md: python docs/engines.py."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ Keys that several steps share are described once, above those steps. Neighbourin
 default and docstring share a row.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Sequence

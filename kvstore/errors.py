@@ -13,8 +13,6 @@ Each row below shows an exception, below its base class, and its meaning:
 An invalid argument (an empty key, a negative time) is a bug in the caller and raises ValueError.
 """
 
-from __future__ import annotations
-
 
 class StoreError(Exception):
     """The base of all errors that a Store raises on purpose."""

@@ -4,8 +4,6 @@ From the aetcd library it uses only the generated gRPC messages and stubs. The l
 report when a write's outcome is unknown, and its watcher loses events when a connection breaks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager

@@ -7,8 +7,6 @@ answer, or is out of space.
 Every call has a deadline. No call is retried here.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 etcd limits a page by its number of keys, not by its size. So the number follows the size of the last page.
 """
 
-from __future__ import annotations
-
 from aetcd import rpc
 
 from .errors import StoreUnavailable

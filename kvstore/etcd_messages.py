@@ -1,7 +1,5 @@
 """Converts the Store's value types to etcd's protobuf messages and back (api/etcdserverpb/rpc.proto)."""
 
-from __future__ import annotations
-
 from aetcd import rpc
 
 from .store import Compare, Delete, KeyChangeEvent, KeyValue, Put, Transaction

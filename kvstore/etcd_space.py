@@ -4,8 +4,6 @@ Such an etcd raises the alarm NOSPACE, and refuses writes until somebody disarms
 values keep their space until the history is compacted, and each member's file is defragmented.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -4,8 +4,6 @@ Opening a watch checks that etcd still has the requested history. When the strea
 second, the watch sends a progress request. If that gets no response, the stream counts as broken.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import deque

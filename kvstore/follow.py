@@ -4,8 +4,6 @@ It lists the keys, and then watches from the next revision. If the store is unre
 the watch. If the history that it needs was compacted, it lists the keys again.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass
 from random import Random
@@ -39,7 +37,7 @@ async def list_and_watch_prefix(
     sleep: Callable[[float], Awaitable[None]],
     random: Random,
     on_state: Callable[[bool, str], None] = ignore_connection_state,
-) -> AsyncGenerator[Snapshot | WatchEventBatch, None]:
+) -> AsyncGenerator[Snapshot | WatchEventBatch]:
     """Yield a Snapshot of the keys under ``prefix``, then each later batch of changes, once and in order.
 
     If the store has discarded changes that were not yet yielded, a new Snapshot follows, which replaces the

@@ -6,8 +6,6 @@ that it would have had alone, in the order of arrival. A transaction that waits 
 separately: it would otherwise pay the store's latency twice, and miss a deadline that it could have met.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

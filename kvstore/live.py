@@ -1,7 +1,5 @@
 """Builds an async Store on the in-memory state of mvcc.py, by adding timers for leases, and watches."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator

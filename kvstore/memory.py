@@ -4,8 +4,6 @@ One InMemoryEtcd holds the data, and each node reaches it through its own InMemo
 it in place of etcd: it gives the same answers, but also runs on virtual time.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 

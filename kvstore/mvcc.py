@@ -7,8 +7,6 @@ caller can notify watchers. The module itself does no I/O, and callers pass in t
 It behaves as etcd v3 does (etcd.io/docs/v3.5/learning/api); a differential test compares the two.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """A proxy for a Store that may be missing or be swapped at run time, while callers keep the same object."""
 
-from __future__ import annotations
-
 from .errors import StoreUnavailable
 from .store import Store
 from .wrapper import StoreWrapper

@@ -11,8 +11,6 @@ power, the changes after the last durable change may be missing, but the rest is
 (sqlite.org/pragma.html#pragma_synchronous).
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections.abc import Callable, Iterator

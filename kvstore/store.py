@@ -8,8 +8,6 @@ otherwise none is applied, and the answer holds the current values. This is etcd
 (etcd.io/docs/v3.5/learning/api), reduced to what is used here. It knows nothing about networks.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A base class for wrappers that add behaviour, such as timing or faults, to every operation of a Store."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import TypeVar

@@ -3,8 +3,6 @@
 Every setting may also come from the environment (SHOAL_NODE_NAME, ...) or from a flag; later ones win.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import inspect

@@ -4,8 +4,6 @@ Each layer is built on the previous ones: the I/O interfaces, wrapped for fault 
 and the host's networking; the network drivers; the network controller and containers; and the Engine API.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 Flags override environment variables, which override the settings file, which overrides the defaults.
 """
 
-from __future__ import annotations
-
 import functools
 import ipaddress
 import json

@@ -1,7 +1,5 @@
 """Bundles the interfaces through which a node does all its I/O, for dependency injection."""
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from collections.abc import Callable

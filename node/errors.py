@@ -18,8 +18,6 @@ The kinds are the engine's (moby: errdefs/defs.go); api/app.py maps them to HTTP
 Bad packets are counted drops, never errors; bugs are assertions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -8,8 +8,6 @@ Each has two complete, independent implementations: node/edge/ (sockets, clocks,
 (virtual time, an in-memory network). Faults are wrappers around these interfaces (node/chaos/).
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -126,7 +124,7 @@ class ControlRpcTransport(Protocol):
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Stream the log of a task's container from the node at ``address``, in chunks.
 
         ``wanted`` is the encoded log request; node/services/task_logs.py defines its format and that of the
@@ -153,7 +151,7 @@ class ControlRpcHandler(Protocol):
     async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
         """Call the named nodes on behalf of ``sender``, and return those that do not answer."""
 
-    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         """Stream the log of a swarm task's container to another node that has requested it.
 
         ``wanted`` is the encoded request. Raises NodeUnreachable.

@@ -4,8 +4,6 @@ For example, the value "soon" for lease_s gives: expected a number between 0.5 a
 The misspelled name leese_s gives: there is no such setting; did you mean lease_s?
 """
 
-from __future__ import annotations
-
 import contextlib
 import difflib
 import enum

@@ -7,8 +7,6 @@ A bare task can lose its exception: asyncio reports it only when the task is gar
 ``cancel`` was called on it. Tasks started here report it as soon as they finish.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import traceback

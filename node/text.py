@@ -1,7 +1,5 @@
 """Decodes users' text files, whatever encoding and line endings their editor has used."""
 
-from __future__ import annotations
-
 import codecs
 import re
 

@@ -3,8 +3,6 @@
 This is the form that nodes get as a setting. shoal/scenario reads the shorter form that users write.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from itertools import permutations

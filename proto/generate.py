@@ -8,8 +8,6 @@ A folder here is a protobuf package and a Python package below `shoal`, by which
 each other. They are committed: whoever only runs Shoal needs no compiler.
 """
 
-from __future__ import annotations
-
 import argparse
 import filecmp
 import re

@@ -6,8 +6,6 @@
 The README and docs/reference/install.md repeat the list; tests/checks/test_system_packages.py compares them.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

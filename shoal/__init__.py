@@ -12,8 +12,6 @@ The names in ``__all__`` are stable. docs/reference/experiments/python.md says w
 internal.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

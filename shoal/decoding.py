@@ -7,8 +7,6 @@ need only share a nested class. So every type passes through ``prepared`` on its
     msgspec.json.decode(data, type=prepared(Cluster))
 """
 
-from __future__ import annotations
-
 import os
 import threading
 from typing import TypeVar

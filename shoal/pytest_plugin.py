@@ -6,8 +6,6 @@ pytest loads this plugin wherever Shoal is installed. So it imports the rest of 
 swarm, and options and fixtures of the same name in a project's own conftest.py take precedence.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -67,7 +65,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_load_initial_conftests(
     early_config: pytest.Config, parser: pytest.Parser, args: list[str]
-) -> Generator[None, None, None]:
+) -> Generator[None]:
     """Add the aliases --seeds and --live, unless the project's conftest.py has options with these names."""
     given_options = {word.partition("=")[0] for word in args}
     early_config.stash[SET_BY_FULL_NAME] = {
@@ -299,7 +297,7 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
     if (verdicts := sys.modules.get("shoal.judge.verdict")) is not None:

@@ -3,8 +3,6 @@
 pytest loads this module wherever Shoal is installed, so it imports nothing else of Shoal.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator
 
@@ -49,20 +47,20 @@ class UnreadFailuresPlugin:
         return value
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self) -> Generator[None, None, None]:
+    def pytest_runtest_call(self) -> Generator[None]:
         """Fail a test that has not read the failure of its workload."""
         __tracebackhide__ = True
         yield from self._report_after_phase()
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_teardown(self, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+    def pytest_runtest_teardown(self, nextitem: pytest.Item | None) -> Generator[None]:
         """Report the unread failures of the fixtures that end with this test; after the last test, all."""
         __tracebackhide__ = True
         if nextitem is None:
             self._still_readable.clear()
         yield from self._report_after_phase()
 
-    def _report_after_phase(self) -> Generator[None, None, None]:
+    def _report_after_phase(self) -> Generator[None]:
         __tracebackhide__ = True
         try:
             yield

@@ -4,8 +4,6 @@ A bare `pytest` in the root of the clone loads this file, too, but not pytest.in
 the working directory of the console, so such a run is for the user's own tests.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -4,8 +4,6 @@ It checks the API version in a request's path, finds the route, and calls the ro
 raises a NodeError, the client gets a response with the matching HTTP status.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

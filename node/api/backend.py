@@ -3,8 +3,6 @@
 Their methods raise the errors of node/errors.py with Docker's messages; app.py maps them to HTTP statuses.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Protocol, TypeVar

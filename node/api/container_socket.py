@@ -5,8 +5,6 @@ than it already has: docs/reference/cluster/containers.md explains this rule, an
 checks it.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Callable, Mapping

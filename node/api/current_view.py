@@ -4,8 +4,6 @@ A read of the swarm's objects first waits for the view. Any other request waits 
 an object that the swarm may have. If the store cannot be reached, the answer says so.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING

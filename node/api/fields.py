@@ -4,8 +4,6 @@ Keys are case-insensitive (docker-py sends "replicated" for "Replicated"). Null 
 wrong type is rejected. Fields that are never read are not validated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, TypeVar
 

@@ -4,8 +4,6 @@ The CLI sends a JSON map of maps, {"name": {"web": true}}, docker-py a map of li
 A filter for names is a regular expression in Go's syntax (RE2). It may match any part of the name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 import msgspec
@@ -28,7 +26,7 @@ def parse(text: str, known: Collection[str] | None = None) -> Filters:
         return {}
     try:
         raw = msgspec.json.decode(text.encode(), type=prepared(dict[str, dict[str, bool] | list[str] | None]))
-    except (msgspec.MsgspecError, RecursionError, UnicodeEncodeError):
+    except msgspec.MsgspecError, RecursionError, UnicodeEncodeError:
         raise InvalidParameter("invalid filter") from None
     for name in raw:
         if known is not None and name not in known:

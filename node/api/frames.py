@@ -8,8 +8,6 @@
 A program with a TTY has only one output stream, which is sent without headers.
 """
 
-from __future__ import annotations
-
 import codecs
 import struct
 from collections import defaultdict

@@ -9,8 +9,6 @@ Each row below shows a response class and what it sends to the client:
 node/edge/http/engine_server.py reads and writes the sockets.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
@@ -121,7 +119,7 @@ class Request:
             raise InvalidParameter("invalid JSON: the body must be an object")
         return value or {}
 
-    async def iter_body_chunks(self) -> AsyncGenerator[bytes, None]:
+    async def iter_body_chunks(self) -> AsyncGenerator[bytes]:
         """Yield the body in chunks, whether it is streamed or buffered."""
         if self.pieces is None:
             yield self.body
@@ -155,7 +153,7 @@ class StreamingResponse:
     The server must call ``close`` when it is done, even if it never started to send the body.
     """
 
-    pieces: AsyncGenerator[bytes, None]
+    pieces: AsyncGenerator[bytes]
     headers: Mapping[str, str]
     close: Callable[[], object] = _do_nothing
 

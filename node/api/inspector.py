@@ -1,7 +1,5 @@
 """Collects the data needed to render a container's JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
@@ -69,5 +67,5 @@ class ContainerInspector:
     def _find_network(self, name: str) -> NetworkRecord | None:
         try:
             return self._backend.networks.find(name)
-        except (NotFound, InvalidParameter):
+        except NotFound, InvalidParameter:
             return None

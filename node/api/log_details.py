@@ -4,8 +4,6 @@ The options `labels`, `env`, `labels-regex`, `env-regex` and `tag` of the log dr
 Sources: moby daemon/logger/loginfo.go, api/server/httputils/write_log_stream.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from urllib.parse import quote_plus
 

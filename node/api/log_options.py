@@ -1,7 +1,5 @@
 """Parses the query parameters of container and service log requests."""
 
-from __future__ import annotations
-
 from ..errors import InvalidParameter
 from ..model.output import DockerLogsOptions
 from .http import MULTIPLEXED_STREAM, RAW_STREAM, Request

@@ -3,8 +3,6 @@
 Values that conflict with each other or with existing objects are rejected in node/containers/defaults.py.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from ipaddress import ip_address

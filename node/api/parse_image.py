@@ -1,7 +1,5 @@
 """Parses the options of pulls, builds and commits. All functions raise InvalidParameter."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from typing import Any
@@ -62,7 +60,7 @@ def _decode_json_header(request: Request, name: str) -> dict[str, Any]:
     try:
         data = base64.urlsafe_b64decode(request.headers.get(name, "") + "==")
         return msgspec.json.decode(data or b"{}", type=prepared(dict[str, Any] | None)) or {}
-    except (ValueError, msgspec.DecodeError, RecursionError):
+    except ValueError, msgspec.DecodeError, RecursionError:
         raise InvalidParameter(f"the header {name} is not JSON in base64") from None
 
 

@@ -1,7 +1,5 @@
 """Turns the JSON of network requests into specs."""
 
-from __future__ import annotations
-
 from .. import errors
 from ..drivers.options import parse_bool
 from ..model.address import parse_cidr

@@ -1,7 +1,5 @@
 """Parses a service's JSON into a normalized spec, so that equivalent requests compare equal."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

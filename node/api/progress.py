@@ -4,8 +4,6 @@ An error before the first line becomes an ordinary error response; a later one b
 is cancelled when the client disconnects.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -42,7 +40,7 @@ async def stream_progress(work: Callable[[ReportProgress], Awaitable[object]]) -
         else:
             await lines.put(None)
 
-    async def encode_progress_lines(line: dict[str, Any] | Exception | None) -> AsyncGenerator[bytes, None]:
+    async def encode_progress_lines(line: dict[str, Any] | Exception | None) -> AsyncGenerator[bytes]:
         while isinstance(line, dict):
             yield json_bytes(line)
             line = await lines.get()

@@ -1,7 +1,5 @@
 """Lists processes as ps(1) does, for `docker top`: ps -ef, ps aux, or the columns that the user names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime

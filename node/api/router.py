@@ -1,7 +1,5 @@
 """Finds the handler of a request by its method and path."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass

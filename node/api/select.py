@@ -3,8 +3,6 @@
 Sources: moby daemon/list.go, daemon/network, daemon/events/filter.go, daemon/cluster/filters.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ..errors import Failed, InvalidParameter

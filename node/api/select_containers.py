@@ -1,7 +1,5 @@
 """Selects the containers that `docker ps` shows (moby: daemon/list.go)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass

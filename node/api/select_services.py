@@ -1,7 +1,5 @@
 """Selects services and tasks by a client's filters (moby: daemon/cluster/filters.go)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from ..errors import Failed

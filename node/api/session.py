@@ -4,8 +4,6 @@ A session ends when the program's output ends, when the user types the detach ke
 or when the client disconnects. A client that closes only its input (half-close) still gets all output.
 """
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import dataclass
 

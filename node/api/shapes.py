@@ -4,8 +4,6 @@ As in Docker, a value of the wrong type is rejected and unknown fields are dropp
 api/types/container/config.go, hostconfig.go; api/types/mount/mount.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 

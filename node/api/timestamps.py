@@ -3,8 +3,6 @@
 Also formats durations for humans (docker/go-units: HumanDuration).
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime
 

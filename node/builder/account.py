@@ -1,7 +1,5 @@
 """Records how a build has ended, so that a grader can tell a wrong Dockerfile from a gap of its own."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal
 

@@ -4,8 +4,6 @@ A step's cache key is the parent image, the instruction, and the files that it r
 each step's timestamp, so the same build yields the same image id on every host.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The three commands that make an image: build, commit and import."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass

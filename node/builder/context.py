@@ -1,7 +1,5 @@
 """Reads the Dockerfile and .dockerignore of a build context, in whatever encoding they were saved."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from dataclasses import dataclass

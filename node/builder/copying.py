@@ -1,7 +1,5 @@
 """COPY and ADD, from the build context, other stages and images, heredocs, and URLs."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Parses a Dockerfile into instructions, keeping source positions for error messages."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import re
@@ -105,7 +103,7 @@ class Instruction:
         try:
             value = json.loads(self.rest)
             return tuple(item.encode().decode() for item in value) if isinstance(value, list) else None
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
         except AttributeError:
             raise InstructionError("expected only double-quoted strings in this list", "[") from None

@@ -4,8 +4,6 @@ Without BuildKit, Compose drops that key, and asks for a build of the file Docke
 show that, but the Compose file is usually in the build context.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -43,7 +41,7 @@ def _services_with_inline_dockerfile(content: bytes) -> Iterator[tuple[str, str]
 
     try:
         project = yaml.load(content, yaml.BaseLoader)  # noqa: S506 - makes only texts, lists and dicts
-    except (yaml.YAMLError, RecursionError):
+    except yaml.YAMLError, RecursionError:
         return  # Compose has not read this file either
     services = project.get("services") if isinstance(project, dict) else None
     for name, service in services.items() if isinstance(services, dict) else ():

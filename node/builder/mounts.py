@@ -1,7 +1,5 @@
 """Parses the `--mount` flags of RUN (the Dockerfile reference, "RUN --mount")."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping, Sequence
 

@@ -3,8 +3,6 @@
 It is an ordinary container of this host, so faults and packet captures apply to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import codecs
 import contextlib

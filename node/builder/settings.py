@@ -1,7 +1,5 @@
 """The instructions that change an image's configuration rather than its files: ENV, CMD, EXPOSE ..."""
 
-from __future__ import annotations
-
 import itertools
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Groups instructions into build stages, and validates them before the first step runs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

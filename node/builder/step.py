@@ -1,7 +1,5 @@
 """The types that describe one step of an image build: its inputs, and how to create its layer."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass

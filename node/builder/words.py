@@ -3,8 +3,6 @@
 Source: the Dockerfile reference, "Environment replacement".
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

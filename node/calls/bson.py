@@ -1,7 +1,5 @@
 """Reads the top level of a BSON document from a stream, and keeps only the fields that are wanted."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Container
 from dataclasses import dataclass, field

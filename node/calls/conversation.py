@@ -1,7 +1,5 @@
 """Keeps the open calls of one connection, and reports each of their events once and in order."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Tells the protocol of a connection from its bytes."""
 
-from __future__ import annotations
-
 import re
 
 from ..model.call_protocols import CallProtocol

@@ -1,7 +1,5 @@
 """Defines what the reader of a protocol reports, and the interface of such readers."""
 
-from __future__ import annotations
-
 from typing import NamedTuple, Protocol, TypeAlias
 
 from ..model.call_protocols import CallProtocol, Repeat, ReplyClass

@@ -1,7 +1,5 @@
 """Parses HTTP/1. httptools gets only the heads, since it cannot be told that a reply to HEAD has no body."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Parses HTTP/2 and gRPC. A call is one stream."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

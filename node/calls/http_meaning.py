@@ -1,7 +1,5 @@
 """Says what the requests and statuses of all versions of HTTP mean."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from .conversation import Outcome, Request

@@ -1,7 +1,5 @@
 """Finds in HTTP and gRPC what tells a right retry from a doubled write: a key, and the answer's values."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Removes ids from the kinds of calls, and matches kinds with the patterns of users."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 

@@ -3,8 +3,6 @@
 A request is described only at its end, since the fields of its transaction may follow its documents.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

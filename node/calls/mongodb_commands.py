@@ -1,7 +1,5 @@
 """Says what the commands and the replies of MongoDB mean."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from dataclasses import dataclass, field

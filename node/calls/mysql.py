@@ -1,7 +1,5 @@
 """Parses the protocol of MySQL and MariaDB. The status of an error is its number, such as "1062"."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Finds calls in connections that Shoal cannot parse."""
 
-from __future__ import annotations
-
 from .conversation import Conversation, Request
 from .stream import Content, summarize
 from .traits import ProtocolTraits

@@ -4,8 +4,6 @@ Without a transaction, the server commits at Sync, and may send rows and Command
 reply to such a write begins only with ReadyForQuery.
 """
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The imports are in the functions, so that a node starts without the parsers and their libraries.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import assert_never
 

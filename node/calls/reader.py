@@ -1,7 +1,5 @@
 """Reads the calls of one TCP connection, in whichever protocol it uses."""
 
-from __future__ import annotations
-
 from ..model.call_protocols import CallProtocol
 from .conversation import Conversation, Parser
 from .detection import detect_from_callee, detect_from_caller, detect_in_open_connection

@@ -1,7 +1,5 @@
 """Parses RESP2 and RESP3. hiredis does not fit, because it holds each value in memory as a whole."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections import deque

@@ -1,7 +1,5 @@
 """Says what each command of Redis does. The flags are those that COMMAND reports in Redis 8.8."""
 
-from __future__ import annotations
-
 from .conversation import Request
 
 

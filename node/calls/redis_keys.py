@@ -3,8 +3,6 @@
 All words are in upper case.
 """
 
-from __future__ import annotations
-
 from .redis_commands import COMMANDS, SETUP, SUBSCRIPTIONS, names
 
 _WITHOUT_KEY = (SETUP - {"WATCH"}).union(SUBSCRIPTIONS, names("""

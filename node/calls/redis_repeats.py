@@ -1,7 +1,5 @@
 """Says what a Redis command does if it is executed again."""
 
-from __future__ import annotations
-
 import re
 
 from ..model.call_protocols import Repeat

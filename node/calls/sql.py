@@ -1,7 +1,5 @@
 """Finds the verb, the table and the effect of SQL statements, which may be cut short or invalid."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """Follows the transaction and the prepared statements of one connection to a database."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable
 from typing import NamedTuple

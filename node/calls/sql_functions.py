@@ -1,7 +1,5 @@
 """Finds calls of functions that may write, among the tokens of an SQL statement."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Says what a SQL statement does if it is executed again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ..model.call_protocols import Repeat

@@ -1,7 +1,5 @@
 """Lets a parser read a byte stream as if it could wait: it is a generator that yields when bytes run out."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Generator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Defines what faults and experiments must know about a protocol."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Holds the state of one active fault."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from .faults import Fault, TrafficAttributes

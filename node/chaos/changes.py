@@ -1,7 +1,5 @@
 """Reports which faults have started or ended, and waits for the next change."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -7,8 +7,6 @@ A container's clock starts at its node's time. It is skewed both by the node's f
 the container.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import copy
 from weakref import WeakValueDictionary

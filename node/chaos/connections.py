@@ -10,8 +10,6 @@ is recorded as the sequence number of the latest fault, and not as a time, becau
 and a fault can occur at the same instant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from struct import Struct

@@ -1,7 +1,5 @@
 """Spells the labels that lead to a container, and those that a packet asks for (model/contact_events.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..config import NodeConfig

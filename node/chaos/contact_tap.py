@@ -3,8 +3,6 @@
 It sets no timer and draws no random number, so it does not change a simulated run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -11,8 +11,6 @@ receiving port always knows the sender (senders.py, transit.py), so it applies t
 Faults of single calls (calls/) act between these faults and the container.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial

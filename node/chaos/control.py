@@ -4,8 +4,6 @@ The request and the response each pass the outgoing faults of their sender and t
 receiver. So a call whose response is lost has still had its effect, as on a real network.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
@@ -50,7 +48,7 @@ class FaultyControlChannel:
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Stream another node's log, applying faults to the request and to each chunk."""
         await self._apply_faults(Direction.OUTGOING, address, self._clock.now() + timeout_s)
         pieces = self._inner.read_log(address, sender=sender, wanted=wanted, timeout_s=timeout_s)
@@ -120,7 +118,7 @@ class FaultyControlHandler:
         _refuse_if_cut_off(self._table, sender, self._clock.now())
         return await self._inner.on_suspects(sender, suspects)
 
-    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         self._apply_faults(Direction.INCOMING, sender)
         return self._inner.on_log_request(sender, wanted)
 

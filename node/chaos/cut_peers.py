@@ -1,7 +1,5 @@
 """Connects a node's faults with the members that they have made unreachable (swarm/reachability.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -1,7 +1,5 @@
 """Holds delayed packets, and releases them in the order of their due times."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Sends datagrams to other nodes so that they arrive at the end of their delays."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

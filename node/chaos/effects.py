@@ -1,7 +1,5 @@
 """Describes what the faults have decided for one packet, call or operation."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..wire import ethernet, vlan

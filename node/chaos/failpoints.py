@@ -5,8 +5,6 @@ published port is incoming. An update that removes an entry from the host's conn
 balancer is outgoing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..interfaces import Clock

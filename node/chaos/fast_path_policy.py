@@ -17,8 +17,6 @@ The result depends only on the node's current state. Listeners are notified when
 and when a node is dropped, but not when nodes join.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

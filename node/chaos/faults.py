@@ -1,7 +1,5 @@
 """Describes a fault: what it does (impairments/), to which traffic, and until when."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Finds the attributes of a container's frame on which faults match: addresses, ports and containers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

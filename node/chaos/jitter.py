@@ -11,8 +11,6 @@ Long delays are followed by steps more often than short delays, which would stil
 tenth. So the next independent draws give back what the steps have added.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Defines what every kind of fault must say about itself. The kinds are in the folder impairments/."""
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from dataclasses import dataclass

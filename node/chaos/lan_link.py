@@ -3,8 +3,6 @@
 Those frames do not cross the underlay, where underlay.py applies the faults of the LAN to all others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Measures how late a node delivers the packets that faults and links delay."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 

@@ -1,7 +1,5 @@
 """Applies a host's faults to the telemetry that it sends out."""
 
-from __future__ import annotations
-
 from ..interfaces import Clock, Telemetry
 from .delay_line import DelayedCallbackQueue
 from .faults import Direction, TrafficAttributes

@@ -1,7 +1,5 @@
 """Finds the containers behind a port of the switchboard, or behind an address."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 

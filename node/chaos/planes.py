@@ -1,7 +1,5 @@
 """Names the kinds of traffic that faults can apply to."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

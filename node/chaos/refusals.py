@@ -1,7 +1,5 @@
 """Builds the TCP resets and ICMP errors that a rejecting partition sends, like iptables' REJECT."""
 
-from __future__ import annotations
-
 from ..wire import ethernet, icmp, ip, ipv4, tcp, vlan
 from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import first_segment

@@ -4,8 +4,6 @@ Consecutive segments that the faults affect in the same way form a "run", which 
 if segment 4 of ten is lost, segments 0-3 and 5-9 travel on as two frames.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

@@ -9,8 +9,6 @@ The trailer is added after the sender's underlay faults, and removed before the 
 the switchboard and captures never see it.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from shoal.decoding import prepared
@@ -63,7 +61,7 @@ class FrameSenderTracker:
             return
         try:
             node, names, peer, to, network, vni, protocol, ports = _decode(trailer)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             return
         way = Plane.CONTAINERS, Direction.OUTGOING
         self.current = TrafficAttributes(*way, peer, 0, network, vni, None, node, names, to, protocol, ports)

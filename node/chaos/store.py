@@ -8,8 +8,6 @@ Whether a partition drops or rejects, calls fail at once, because an etcd client
 delay applies to both the request and the response. A StalledWatch fault withholds watch events.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -3,8 +3,6 @@
 Each fault expires by itself at the end of its duration.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections import deque

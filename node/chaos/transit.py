@@ -6,8 +6,6 @@ So the sender is stored per incoming flow, and the router's NAT tables map each 
 incoming flow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import NamedTuple, TypeVar
 

@@ -3,8 +3,6 @@
 The routers are the host, with its NAT, and the balancers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

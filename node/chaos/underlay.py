@@ -7,8 +7,6 @@ A datagram is passed on at once, delayed, duplicated, corrupted or lost. Every d
 A super-frame counts once per segment. The error with which a partition rejects TCP counts as copied.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

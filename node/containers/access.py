@@ -7,8 +7,6 @@ docs/reference/cluster/containers.md explains this rule, and node/api/container_
 API's routes.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass

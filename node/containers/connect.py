@@ -4,8 +4,6 @@ For a running container, the change takes effect at once. The container's record
 at its next start. The error messages are Docker's (moby: daemon/container_operations.go).
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass

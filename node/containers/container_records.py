@@ -1,7 +1,5 @@
 """Container records, kept in the node's local store so that they survive a restart of the node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """A node's container commands (create, start, stop, kill, rename, remove ...), with Docker's errors."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 Conflicting options are rejected as by Docker (moby: runconfig/hostconfig.go, hostconfig_unix.go).
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

@@ -1,7 +1,5 @@
 """`docker exec`: runs additional commands in running containers."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable

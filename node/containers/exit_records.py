@@ -4,8 +4,6 @@ Waiting clients are notified of an exit at once, even if the disk is full. Until
 container's record still shows it as running, and a `--rm` container is still listed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import msgspec

@@ -1,7 +1,5 @@
 """Writes to the node's log where a container does not get what Docker would give it, for the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..interfaces import Telemetry

@@ -4,8 +4,6 @@ A container begins as "starting". One successful check makes it "healthy", and `
 row make it "unhealthy".
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Mapping

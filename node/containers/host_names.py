@@ -1,7 +1,5 @@
 """Decides which upstream DNS servers a host has, and which containers may use them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

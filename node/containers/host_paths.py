@@ -1,7 +1,5 @@
 """Decides whether a bind mount's source refers to the emulated host or to the real machine."""
 
-from __future__ import annotations
-
 import posixpath
 
 from ..config import NodeConfig

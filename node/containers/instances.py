@@ -4,8 +4,6 @@ A ContainerRecord (node/model/container.py) is a container's persistent state. A
 while the node runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Tells the user when a container fails at a limitation of this machine (edge/oci/limitations.py)."""
 
-from __future__ import annotations
-
 from ..interfaces import Telemetry
 from ..model.container import ContainerRecord
 from ..runtime.signals import SIGKILL, SIGTERM

@@ -3,8 +3,6 @@
 On user-defined networks, a link is a DNS alias (node/networks/running_sandbox.py).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..dns import files

@@ -6,8 +6,6 @@
 Sources: moby daemon/logger/factory.go, jsonfilelog/jsonfilelog.go, local/local.go.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

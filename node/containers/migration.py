@@ -4,8 +4,6 @@ Those releases stored only the user's options, and looked up image defaults and 
 The current format stores all of these. An old record is recognized by its missing ``files`` field.
 """
 
-from __future__ import annotations
-
 import hashlib
 from functools import partial
 
@@ -67,6 +65,6 @@ def _resolve_links(old: ContainerRecord, records: ContainerRecordStore) -> tuple
         try:
             target = records.find(name)
             links.setdefault(alias, LegacyLinkRecord(target=target.id, name=target.name, alias=alias))
-        except (NotFound, InvalidParameter):
+        except NotFound, InvalidParameter:
             links.setdefault(alias, LegacyLinkRecord(target="", name=name, alias=alias))
     return tuple(links.values())

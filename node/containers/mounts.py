@@ -9,8 +9,6 @@ Error messages and statuses match Docker's, even where Docker returns 500 for a 
 Sources: moby volume/mounts/linux_parser.go, daemon/volumes.go (registerMountPoints), daemon/create_unix.go.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Iterable, Mapping

@@ -3,8 +3,6 @@
 Source: moby daemon/daemon.go (Shutdown, restore).
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from ..model.times import format_rfc3339

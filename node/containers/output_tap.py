@@ -1,7 +1,5 @@
 """Reports all output of a node's containers as it is written, regardless of log limits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from signal import SIGHUP, SIGUSR1, SIGUSR2, SIGWINCH
 

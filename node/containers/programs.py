@@ -1,7 +1,5 @@
 """The main programs of containers: attach, logs, wait, top, stats and resize."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 

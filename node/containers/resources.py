@@ -5,8 +5,6 @@ Sources: moby daemon/daemon_unix.go (verifyPlatformContainerResources, adaptCont
 container/container_unix.go (UpdateContainer).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

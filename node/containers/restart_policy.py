@@ -1,7 +1,5 @@
 """Decides whether a container is restarted after it exits, and after what delay (moby: restartmanager)."""
 
-from __future__ import annotations
-
 from ..model.container import ContainerRecord
 from ..model.times import NEVER
 from ..runtime.signals import SIGKILL, parse_signal

@@ -1,7 +1,5 @@
 """Chooses a container's runtime: the one the user names, or else the first that can run it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..errors import InvalidParameter, NodeError

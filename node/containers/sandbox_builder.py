@@ -11,8 +11,6 @@ If a step raises an error, the earlier steps are undone in reverse order. Otherw
 the container's program in the sandbox.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

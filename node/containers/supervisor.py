@@ -8,8 +8,6 @@ Every change happens under the container's own lock and is written to the node's
 node that restarts knows the state of its containers (moby: daemon/start.go, monitor.go, restartmanager).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -3,8 +3,6 @@
 Source: moby volume/local (local.go, local_unix.go).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path

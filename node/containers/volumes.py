@@ -7,8 +7,6 @@ removal fails with a conflict, and no container ever refers to a missing volume.
 Sources: moby volume/service (store.go, service.go), volume/local (local.go, local_unix.go).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -111,7 +109,7 @@ class Volumes:
             size = await self.size_in_bytes(volume)
             try:
                 await self.remove(volume.name, force=False)
-            except (Conflict, NotFound):
+            except Conflict, NotFound:
                 continue  # it was used or removed meanwhile
             removed.append(volume.name)
             reclaimed += size

@@ -6,8 +6,6 @@ As on a real host, changes made just before a power cut may be lost (moby keeps 
 and its json-file log below /var/lib/docker).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ static    configured entries: they never age, and learning does not change them
 learned   source addresses of frames: they age, and move when they are seen elsewhere
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 

@@ -3,8 +3,6 @@
 Sent frames are seen before any fault applies. Received frames only serve to recognise the replies to them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 
 from ..model.contact_events import PROBE_BYTES

@@ -9,8 +9,6 @@ delivery, or a fault after sending, are counted too, but they are not part of th
 A super-frame counts as the frames and bytes that a wire would carry for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol

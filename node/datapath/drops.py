@@ -1,7 +1,5 @@
 """Names every reason for which a frame is dropped. counters.py counts them."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -7,8 +7,6 @@ For each peer, a node has one security association for sending and three for rec
 first use, and replaced when the swarm's keys change.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from struct import Struct

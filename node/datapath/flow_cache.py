@@ -9,8 +9,6 @@ being observed. Each hit rechecks the port's state and the tunnel's forwarding e
 no invalidation.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..interfaces import Channel

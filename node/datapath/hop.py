@@ -4,8 +4,6 @@ Observers see every frame at every point, so this is a hot path. What all frames
 kept in one ObservationPoint, which is allocated once.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from ..interfaces import Channel

@@ -5,8 +5,6 @@ receiving port. It may take the frame, and then calls drop_frame() or resume_for
 (node/chaos/container_ports.py).
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..wire.super_frame import segment_count

@@ -8,8 +8,6 @@ The destination's IP address tells them apart. In mode l2 the containers send fr
 In mode l3 they use no ARP and get no broadcasts, and the host routes their packets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Decides which ports of one segment may exchange frames."""
 
-from __future__ import annotations
-
 from ..wire import arp, discovery, ethernet
 from . import openings
 from .drops import DropReason

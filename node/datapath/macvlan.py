@@ -8,8 +8,6 @@ Frames from each of them leave through the interface. Only containers in bridge 
 frames directly. All others need a switch that sends a frame back to where it came from.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from .drops import DropReason

@@ -6,8 +6,6 @@ which is attributed to the frame that was last handed to it. Without observers, 
 Super-frames are split into ordinary frames for observers, unless every observer was added as passive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -5,8 +5,6 @@ in iptables (moby: libnetwork/drivers/bridge, link.go). ARP and neighbour discov
 that sends to an isolated neighbour gets no answer, and no "host unreachable".
 """
 
-from __future__ import annotations
-
 from ..wire import discovery, ip
 from .segment import Port
 

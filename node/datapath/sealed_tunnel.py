@@ -4,8 +4,6 @@ A frame is either encrypted with IPsec ESP or dropped; it never leaves as plaint
 first, and each segment is encrypted separately. Packet captures see both the plaintext and the ESP packet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

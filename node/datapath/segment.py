@@ -5,8 +5,6 @@ Segment --+-- Bridge ---- Port, Port, ...    the interfaces of sandboxes on this
           +-- NeighborTable                  the remote endpoints for which it answers ARP
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

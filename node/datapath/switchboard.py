@@ -13,8 +13,6 @@ A super-frame is split into its segments only if a capture needs them, if it is 
 exceed an MTU, or if it must be encrypted.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ The key is the receiving socket (overlay or LAN) and the VNI. On the LAN, the VL
 without a tag, or with tag 0, belongs to the segment "lan", and a frame with tag 10 to "lan.10".
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..interfaces import Channel

@@ -7,8 +7,6 @@ The LAN between the hosts works like a switch: it floods such a frame to all pee
 frames. Only a datagram's source address is learned, because its source port is a hash of the inner flow.
 """
 
-from __future__ import annotations
-
 import zlib
 
 from ..wire import ethernet, ip, vlan, vxlan

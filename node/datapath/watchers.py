@@ -1,7 +1,5 @@
 """Lets several watchers share ``Switchboard.watch``. Unlike observers, they keep the fast path on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -34,8 +34,6 @@ the cost of a sync depend on the changes that it keeps, not on all pending chang
 the entries in sorted order, so the outcome depends only on the changes and the rng.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator
 from typing import Generic, TypeVar

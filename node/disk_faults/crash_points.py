@@ -28,8 +28,6 @@ Invariants
 A crash is not guaranteed: the program may never make the chosen call.
 """
 
-from __future__ import annotations
-
 import functools
 import random
 import re

@@ -41,8 +41,6 @@ Invariants
 Source: Linux Documentation/admin-guide/ext4.rst, and dirty_expire_centisecs in sysctl/vm.rst.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Literal, NamedTuple, TypeAlias
 

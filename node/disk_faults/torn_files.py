@@ -36,8 +36,6 @@ Sources: Linux Documentation/admin-guide/ext4.rst; fsync(2); Pillai et al., All 
 Equal, OSDI 2014.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

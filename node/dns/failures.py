@@ -1,7 +1,5 @@
 """Counts the lookups that a node's name servers have not answered with an address, for the live page."""
 
-from __future__ import annotations
-
 from ..model.overview import FailedLookup
 
 KEPT_MAX = 64

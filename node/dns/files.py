@@ -4,8 +4,6 @@ The files are byte for byte what Docker Engine 28.2 writes (moby: libnetwork/etc
 libnetwork/internal/resolvconf/resolvconf.go and libnetwork/sandbox_dns_unix.go).
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass

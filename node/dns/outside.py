@@ -1,7 +1,5 @@
 """Decides which names outside a container's networks are forwarded to public DNS."""
 
-from __future__ import annotations
-
 import ipaddress
 
 import dns.exception
@@ -40,7 +38,7 @@ def queried_name(query: bytes) -> str:
     """Return the name in a query's question; "" if the query is malformed."""
     try:
         return dns.message.from_wire(query).question[0].name.to_text(omit_final_dot=True)
-    except (dns.exception.DNSException, ValueError, IndexError):
+    except dns.exception.DNSException, ValueError, IndexError:
         return ""
 
 
@@ -52,7 +50,7 @@ def answer_query_at_lan_gateway(query: bytes, gateway: str, *, has_internet: boo
     try:
         response = dns.message.make_response(dns.message.from_wire(query), recursion_available=True)
         question = response.question[0]
-    except (dns.exception.DNSException, ValueError, IndexError):
+    except dns.exception.DNSException, ValueError, IndexError:
         return query[:2] + b"\x80\x01" + bytes(8)  # FORMERR
     name = question.name.to_text(omit_final_dot=True).lower()
     if name in MACHINE_NAMES:

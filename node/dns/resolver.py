@@ -7,8 +7,6 @@ The rules are Docker's (moby 28.2: libnetwork/resolver.go serveDNS, libnetwork/s
 Queries are validated as in Docker's DNS library (github.com/miekg/dns, acceptfunc.go).
 """
 
-from __future__ import annotations
-
 import functools
 import random
 import re
@@ -142,7 +140,7 @@ class Resolver:
             return _header_only_error(query, dns.rcode.FORMERR)
         try:
             question = _parse_question(query[2:])
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             return _header_only_error(query, dns.rcode.FORMERR)
         if stream:
             return self._answer_or_forward(query, question, STREAM_MAX_BYTES)
@@ -156,7 +154,7 @@ class Resolver:
             return
         try:
             question = _parse_question(query[2:])
-        except (dns.exception.DNSException, ValueError, IndexError):
+        except dns.exception.DNSException, ValueError, IndexError:
             return
         if question.rdtype in _FAMILIES:
             code = None if response is None else response[3] & 0x0F

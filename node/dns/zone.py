@@ -4,8 +4,6 @@ Several endpoints may share a name. Names are kept in lower case, because DNS ig
 rules are Docker's (moby: libnetwork/network.go, addSvcRecords and ResolveName).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

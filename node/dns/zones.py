@@ -1,7 +1,5 @@
 """The DNS zones of a node, one for each network that has a name server."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..model.ids import ALIAS_LABEL

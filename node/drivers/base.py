@@ -14,8 +14,6 @@ The life cycle of a network calls these methods of its driver:
 callbacks and do not know each other. All of them build on the host's emulated network hardware (machine.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@
 Options are the engine's labels (moby: libnetwork/drivers/bridge/labels.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from ipaddress import IPv6Network, ip_network

@@ -7,8 +7,6 @@ gateway mode "routed".
 Docker sets up the same rules with iptables (moby: libnetwork/drivers/bridge/internal/iptabler).
 """
 
-from __future__ import annotations
-
 import functools
 from collections import Counter
 from collections.abc import Callable

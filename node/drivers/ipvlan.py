@@ -8,8 +8,6 @@ Each host allocates addresses independently. node/datapath/ipvlan.py decides whi
 Source: moby libnetwork/drivers/ipvlan.
 """
 
-from __future__ import annotations
-
 import itertools
 
 from ..datapath.ipvlan import IpvlanDemultiplexer, IpvlanIsolationMode

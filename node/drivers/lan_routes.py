@@ -1,7 +1,5 @@
 """Gives a host its static routes on the LAN, to subnets behind other hosts: the setting ``lan_routes``."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Interface
 
 from ..config import NodeConfig

@@ -7,8 +7,6 @@ The LAN's frames travel to the other hosts over UDP. Each VLAN in which this hos
 separate layer-2 segment on the LAN.
 """
 
-from __future__ import annotations
-
 import random
 
 from ..config import NodeConfig

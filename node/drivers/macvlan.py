@@ -5,8 +5,6 @@ which no host emulates. node/datapath/macvlan.py decides which containers of one
 parents.py manages the parent interfaces. Source: moby libnetwork/drivers/macvlan.
 """
 
-from __future__ import annotations
-
 from ..datapath.macvlan import MacvlanPortRole
 from ..errors import Failed
 from ..model.address import parse_mac

@@ -1,7 +1,5 @@
 """The drivers of the predefined networks `none` and `host`, which create no interfaces."""
 
-from __future__ import annotations
-
 from ..errors import Forbidden
 from ..model.network import NetworkSpec, Scope
 from .base import Driver

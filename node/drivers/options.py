@@ -1,7 +1,5 @@
 """Parses driver options (`-o key=value`), with the engine's error messages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -9,8 +9,6 @@ A MAC address is 02:42 followed by the IPv4 address, so a reused IP address keep
 leaves room for the tunnel's headers. With the option `encrypted`, frames between nodes travel in IPsec ESP.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -9,8 +9,6 @@ dm-1a2b3c4d5e6f  a dummy interface, for a network without a parent; di-... for i
 Each exists while a network uses it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from dataclasses import dataclass, field

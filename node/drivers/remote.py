@@ -9,8 +9,6 @@ Each step records the plugin calls that undo it, and cleanup makes those calls
 (node/plugins/compensations.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Interface

@@ -8,8 +8,6 @@ the network is local and the plugin chooses the subnet's gateway address, the ho
 address.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 

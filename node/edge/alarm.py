@@ -4,8 +4,6 @@ asyncio waits in epoll, whose timeout it rounds up to a millisecond: a delay of 
 only ends that wait. The loop then finds its own timer due, and runs it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import heapq

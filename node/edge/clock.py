@@ -1,7 +1,5 @@
 """Implements Clock with the machine's clocks and the timers of the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Connects the gRPC services for operators to the parts of a live node that answer them."""
 
-from __future__ import annotations
-
 from ..agent import Agent
 from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from ..rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server

@@ -1,7 +1,5 @@
 """An event loop for Shoal's own processes in the guest kernel, where system calls are expensive."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import selectors

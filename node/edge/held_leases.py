@@ -8,8 +8,6 @@ For a dead or paused node, the supervisor process that started it does so
 This applies only to nodes that have a supervisor, and only to the stores of their own cluster.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -5,8 +5,6 @@ because a node that is frozen while it holds a lock would stop the others. If tw
 the same microsecond, one packet crosses the link for free.
 """
 
-from __future__ import annotations
-
 import fcntl
 import mmap
 import os

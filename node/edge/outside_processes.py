@@ -3,8 +3,6 @@
 They are the containers and execs with OUTSIDE_SETTING in their environment, and all that those start.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -4,8 +4,6 @@ The log, the stores and the sockets to other nodes open first, then the agent, a
 the Engine API. They close in reverse order. A signal during the start stops the node in the same way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """Turns SIGTERM and SIGINT into the stop of a node, and decides how long its containers get to exit."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 

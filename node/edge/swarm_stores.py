@@ -4,8 +4,6 @@ The node asks its supervisor, the process that started it, to run the new etcd. 
 the node's death, as it would on the other managers of a real swarm.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Checks the addresses of `docker swarm init` and `join` (moby: daemon/cluster/listen_addr.go, utils.go)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address, IPv4Network
 

@@ -1,7 +1,5 @@
 """Moves a node's VXLAN to the port that its swarm has chosen: `docker swarm init --data-path-port`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..config import NodeConfig

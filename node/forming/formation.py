@@ -9,8 +9,6 @@ disconnects the containers from the swarm's networks, ends the node's membership
 Error messages are the engine's (moby: daemon/cluster/errors.go, swarm.go).
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Mapping

@@ -8,8 +8,6 @@
 The secret itself is never sent. Each message is one line of JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import hashlib
@@ -146,7 +144,7 @@ class JoinListener:
             data_port = self._membership.me.data_port
             answer = JoinResult(NO_TOKEN) if role is None else JoinResult("", role, self.store, data_port)
             await _send(stream, answer)
-        except (OSError, Unavailable):
+        except OSError, Unavailable:
             return  # the client disconnected, or violated the protocol
         finally:
             stream.close()

@@ -7,8 +7,6 @@ record as deleted.
 The store cache and the membership object live as long as the node. They are empty while it is in no swarm.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Creates and connects a node's swarm components, and bundles them into one object."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field

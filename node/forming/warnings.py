@@ -4,8 +4,6 @@ Each warning is logged once, and appears in `docker info` for as long as the set
 to `docker swarm init`, `join` and `update` have no field that could carry a warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

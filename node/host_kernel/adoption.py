@@ -3,8 +3,6 @@
 Published ports are then served at those addresses, and stub programs see them.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from ..datapath.macvlan import MacvlanPortRole

@@ -4,8 +4,6 @@ The kernel sees neither IPv6, nor the frames of macvlan and ipvlan containers, n
 machine before docker-proxy.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Iterator, Mapping
 from enum import Enum, auto

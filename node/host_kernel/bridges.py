@@ -6,8 +6,6 @@ So tcpdump sees them on those devices, the bridge learns their addresses, and br
 firewall. The switchboard still floods broadcasts, so the kernel's copies of them are left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import NamedTuple

@@ -4,8 +4,6 @@ So open connections survive when the kernel begins or stops to forward, `conntra
 still find the containers behind a translation. Source: linux/netfilter/nfnetlink_conntrack.h.
 """
 
-from __future__ import annotations
-
 import struct
 from contextlib import suppress
 

@@ -9,8 +9,6 @@ instead. So a node shows its kernel such packets once a second, and turns what i
 A rule on one host also cuts off the other. So a node sends a notice to each peer for which 2377 is closed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 

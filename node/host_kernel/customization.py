@@ -1,7 +1,5 @@
 """Tells whether a user has left changes in a host's network, which only the kernel can apply."""
 
-from __future__ import annotations
-
 from ..model.host_marks import UPLINK_PREFIX, HostRules
 from ..stack.interface import LOOPBACK
 from ..stack.sandbox import Sandbox

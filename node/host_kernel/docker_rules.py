@@ -6,8 +6,6 @@ its own rules to them, as to DOCKER-USER. So the names of the chains and the ord
 The script swarm/host-views of `make differential` compares them with those of a real engine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from ipaddress import IPv4Network

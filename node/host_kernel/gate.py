@@ -4,8 +4,6 @@ The kernel gets the packet that a real host would have sent or received. If that
 side, the traffic goes on. The kernel does not report a drop, so a packet that stays away counts as dropped.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable
 from typing import NamedTuple, Protocol

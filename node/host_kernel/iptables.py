@@ -4,8 +4,6 @@ That form has xtables extensions, which libnftables cannot write, and the machin
 numbers are those of linux/netfilter/nf_tables.h, nf_tables_compat.h and the extensions' headers.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads the devices, addresses, routes and queueing disciplines of a namespace from rtnetlink(7)."""
 
-from __future__ import annotations
-
 import errno
 import struct
 from contextlib import suppress

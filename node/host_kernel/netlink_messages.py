@@ -1,7 +1,5 @@
 """Writes and reads the messages of netlink(7), for routes, nftables and conntrack alike."""
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The parts of a node that the kernel of its host network works with."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..chaos.fast_path_policy import FastPathPolicy

@@ -1,7 +1,5 @@
 """Tells the user about changes to a host's network that have no effect."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from weakref import WeakKeyDictionary
 

@@ -9,8 +9,6 @@ The kernel always gets the host's own packets. It gets those that the host forwa
 ``is_forwarding`` is set. Otherwise they stay with the emulated stack, as IPv6 always does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

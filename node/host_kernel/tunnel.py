@@ -1,7 +1,5 @@
 """Takes the datagrams of overlays through the host's firewall, as VXLAN or ESP between LAN addresses."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 from dataclasses import dataclass

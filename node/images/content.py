@@ -10,8 +10,6 @@ covered by a layer lease, which protects layers from deletion for the duration o
 All methods raise NodeError. Unavailable means that the registry or the layer store cannot be reached.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field

@@ -7,8 +7,6 @@
 Source: moby daemon/images (image.go, image_delete.go).
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Transfers images to and from a host: pull, push, load and save."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from typing import Any
 
@@ -205,7 +203,7 @@ class ImageTransferManager:
                 await lease.replace_older_versions(image.tags, image)
             return images
 
-    async def export_archive(self, terms: Sequence[str]) -> AsyncGenerator[bytes, None]:
+    async def export_archive(self, terms: Sequence[str]) -> AsyncGenerator[bytes]:
         """Yield a tar archive of the named images in chunks, for `docker save`.
 
         A name without a tag selects every tag of that repository.

@@ -1,7 +1,5 @@
 """Sets up a host's egress to the internet and the real machine, as far as its settings allow."""
 
-from __future__ import annotations
-
 import random
 
 from ..config import NodeConfig

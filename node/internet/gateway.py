@@ -5,8 +5,6 @@ connection from the real machine. It accepts the emulated connection only once t
 a closed port is refused.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

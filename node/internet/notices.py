@@ -4,8 +4,6 @@ A program itself prints only "bad address" or "Network is unreachable". So one l
 to the same console: once for each container, and once for each `docker exec`.
 """
 
-from __future__ import annotations
-
 import weakref
 from ipaddress import IPv4Address
 

@@ -5,8 +5,6 @@ gateway to the internet (gateway.py) gets all others. Each host has an uplink of
 addresses, so that neither station depends on another host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple

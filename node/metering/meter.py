@@ -1,7 +1,5 @@
 """Counts the flows of a node while a reader asks for them, and costs nothing at other times."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field

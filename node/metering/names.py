@@ -1,7 +1,5 @@
 """Decides to which published port or pair of services the packets between two addresses belong."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ..chaos.places import NO_PLACE, ContainerLocation, ContainerLocator

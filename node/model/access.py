@@ -1,7 +1,5 @@
 """Describes a container's extra access to the real machine: paths, privileges and published ports."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

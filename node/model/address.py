@@ -3,8 +3,6 @@
 The length of an IP address is its family: 4 bytes or 16.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import socket  # inet_pton and inet_ntop only: no socket is opened

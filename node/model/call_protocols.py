@@ -1,7 +1,5 @@
 """Names the application protocols whose calls Shoal reads, and the classes of their replies."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Literal, TypeAlias
 

@@ -1,7 +1,5 @@
 """Records for packet capture: the user's filter, and the captured frames."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import StrEnum
 

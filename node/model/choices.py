@@ -7,8 +7,6 @@ Each choice has a key, ``what``, such as "id of network web". Saved recordings c
 wording must not change.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping

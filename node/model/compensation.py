@@ -1,7 +1,5 @@
 """Describes compensations: calls to plugins that undo what a plugin did for a network or an endpoint."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -5,8 +5,6 @@ labels that its containers have, and the labels that they ask for. shoal/scenari
 the two. ``at`` is in seconds, on a clock that no fault changes.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Records for containers and execs: the user's options (spec), and what the node stores (record)."""
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Counts the traffic on links between sites, and how exactly delayed packets were delivered."""
 
-from __future__ import annotations
-
 import msgspec
 
 NOTICEABLE_S = 0.0005

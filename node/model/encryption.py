@@ -5,8 +5,6 @@ three. A rotation drops the old key and adds a new one. So hosts that are one ro
 and hosts that are two rotations apart cannot.
 """
 
-from __future__ import annotations
-
 import random
 
 import msgspec

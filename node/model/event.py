@@ -1,7 +1,5 @@
 """Describes the events of `docker events`."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """Describes a node and its swarm for `docker info`, `docker version` and `docker node`."""
 
-from __future__ import annotations
-
 import msgspec
 
 from .join_token import JoinTokens

@@ -3,8 +3,6 @@
 Code calls its failpoint for every query or packet, and need not know which faults exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Counts the bytes and the drops of links, published ports and pairs of services, for the plots."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, TypeAlias
 
 import msgspec

@@ -4,8 +4,6 @@ Shoal does what it is asked, or refuses before anything starts. A layer that can
 It does not decide what follows from that: shoal/scenario/results/gaps.py does, for verdicts and grades.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, TypeAlias

@@ -3,8 +3,6 @@
 Keys are case-insensitive, null means absent, and unknown keys are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, TypeVar, cast

@@ -3,8 +3,6 @@
 A generic resource is written as for dockerd: "ssd=3" counts three of a kind, "gpu=UUID1" names one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Local objects (local networks, endpoints, sandboxes, containers) have ids of 64 
 Objects of the swarm (networks, nodes) have 25 base-36 digits (swarmkit: identity/randomid.go).
 """
 
-from __future__ import annotations
-
 import random
 
 SHORT_LENGTH = 12

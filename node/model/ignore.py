@@ -3,8 +3,6 @@
 The keeper imports this module, and has only the standard library. So it cannot use RE2, as pattern.py does.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import posixpath
 import re

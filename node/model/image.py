@@ -9,8 +9,6 @@ ImageRecord       what a host stores: tags and digests, and
   '-- layers      the files, each layer named by the digest of its tar archive
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

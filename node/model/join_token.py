@@ -5,8 +5,6 @@
 The format is that of Docker Swarm (swarmkit: ca/config.go, GenerateJoinToken).
 """
 
-from __future__ import annotations
-
 import hashlib
 import random
 import re

@@ -1,7 +1,5 @@
 """Handles legacy links (`--link`), which give a container an alias for another (moby: daemon/links.go)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """Records for swarm nodes: the persistent NodeRecord, and the Member that exists while a node is alive."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

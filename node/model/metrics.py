@@ -3,8 +3,6 @@
 Counters count from the start of the node's process; times are in seconds, amounts in bytes.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

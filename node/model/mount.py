@@ -1,7 +1,5 @@
 """Describes volumes, and what a container mounts."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Records for networks, endpoints and ports: the user's options (spec), and what is stored (record)."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

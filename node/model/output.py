@@ -1,7 +1,5 @@
 """Describes the output of programs, and the options of `docker attach` and `docker logs`."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

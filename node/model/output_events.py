@@ -3,8 +3,6 @@
 ``container`` is the id of a container. ``at`` is in seconds, on a clock that no fault changes.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 CONTAINER_BYTES_MAX = 1 << 27

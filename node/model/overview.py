@@ -1,7 +1,5 @@
 """A node's state as the live page shows it, bundled in one response to keep polling cheap."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..topology import Topology

@@ -3,8 +3,6 @@
 Python's `re` backtracks exponentially on patterns such as ^(a+)+$, which would block the whole node.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 

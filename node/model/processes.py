@@ -1,7 +1,5 @@
 """Describes what the processes of a container have open, which tells where a server listens and stores."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """Parses image references: [REGISTRY/]PATH[:TAG][@DIGEST] (distribution/reference: normalize.go)."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ Each task has two states: the desired one, which the leader writes, and the actu
 made the transition. Both only move forward. Source: swarmkit, api/types.proto.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

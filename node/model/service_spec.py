@@ -17,8 +17,6 @@ left out, except where Docker writes them. Durations are in nanoseconds.
 Source: moby, api/types/swarm (service.go, task.go, container.go).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

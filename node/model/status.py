@@ -4,8 +4,6 @@ Fields named ``..._ago_s`` and ``age_s`` are seconds before the response was bui
 if the reader's clock is skewed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Literal
 

@@ -4,8 +4,6 @@ The spec has Docker's names in JSON, in the Engine API and in the store. Duratio
 Source: moby, api/types/swarm/swarm.go.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from .member import NodeRecord

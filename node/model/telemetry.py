@@ -10,8 +10,6 @@ Each row below shows a topic, the type of its messages, and how they are publish
 A payload is one JSON object. Fields may be added to it; ``version`` increases if a field's meaning changes.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """A request of a scenario's traffic, which a node sends from a container and times, and its result."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

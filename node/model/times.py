@@ -1,7 +1,5 @@
 """Converts times to and from RFC 3339 text in UTC, and parses durations: Go's syntax and Shoal's own."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Collection

@@ -10,8 +10,6 @@ address across restarts and crashes: it reuses the endpoint that is still in the
 the node retries with exponential backoff.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

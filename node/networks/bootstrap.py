@@ -1,7 +1,5 @@
 """Creates a node's initial state: its identity and the predefined networks."""
 
-from __future__ import annotations
-
 import random
 
 import msgspec

@@ -5,8 +5,6 @@ driver, such as bridge, is recorded in the node's own store. With `--scope swarm
 driver is recorded in both stores (node_networks.py).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -254,7 +252,7 @@ class NetworkController:
                 continue
             try:
                 await self.remove_network(network.id)
-            except (Forbidden, InvalidParameter, NotFound):
+            except Forbidden, InvalidParameter, NotFound:
                 continue  # it is in use by now, or was removed concurrently
             removed.append(network.name)
         self._events.emit("network", "prune", "", {"reclaimed": "0"})

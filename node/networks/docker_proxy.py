@@ -7,8 +7,6 @@ Packets from the LAN do not reach the proxies, nor do those that the host sends 
 127.0.0.0/8: the firewall sends them to the container directly, which then sees the real client address.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -148,7 +146,7 @@ async def _connect_to_container(client: TcpStream | None, host: Sandbox, serving
         relays.record_relayed_flow(came.reversed, goes.reversed, lambda: not client.is_over)
     try:
         await server.connected()
-    except (OSError, asyncio.CancelledError):
+    except OSError, asyncio.CancelledError:
         server.abort()
         raise
     return server

@@ -15,8 +15,6 @@ this node's records that lack the mark, so a container can be stopped even while
 Plugin calls for an endpoint are undone once the mark is gone (node/plugins/compensations.py).
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 from collections import ChainMap

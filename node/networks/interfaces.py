@@ -3,8 +3,6 @@
 The error texts are the engine's (moby: libnetwork/osl/interface_linux.go, libnetwork/network.go).
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 from ipaddress import ip_address

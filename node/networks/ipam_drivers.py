@@ -6,8 +6,6 @@ libnetwork/ipams/null). Any other driver is a plugin, which is called before the
 (node/plugins/ipam_plugin.py).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ swarm's store. The addresses are taken from the tasks' statuses instead. There i
 name resolves to its tasks.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable
 

@@ -9,8 +9,6 @@ node/plugins/compensations.py undoes the plugin calls for a network whose record
 deleted. It checks whether the network exists, so a commit with an unknown outcome needs no special case.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ with a timeout of 4 s. Servers given with `--dns` are queried from the sandbox's
 servers from the host's stack (moby: libnetwork/resolver.go). An injected fault may delay or drop any query.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Lists the services in a network, for `docker network inspect --verbose`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ container uses it, and has the same short id as the swarm's network.
 Source: moby daemon/cluster/executor/container/adapter.go (createNetworks, removeNetworks).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

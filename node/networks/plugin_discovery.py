@@ -7,8 +7,6 @@ and a DiscoverDelete call when a node leaves.
 Errors from plugins are logged and otherwise ignored (moby: libnetwork/agent.go).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A range yields the next free port after the last one allocated. Addresses are co
 0.0.0.0 does not exclude the same port on 127.0.0.1 here; the host's IP stack rejects that later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..errors import Failed

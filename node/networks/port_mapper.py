@@ -9,8 +9,6 @@ version. If no network has IPv6, the proxy relays IPv6 clients to the container'
 fails, all ports of the container are closed again (moby: libnetwork/drivers/bridge/port_mapping_linux.go).
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -1,7 +1,5 @@
 """Extracts from a container's spec the ports that it exposes and the ports that the host should publish."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

@@ -9,8 +9,6 @@ Changes are applied synchronously with the view, so code that waits for a store 
 effects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -7,8 +7,6 @@ and that host's ingress load balancer forwards the connection to a task.
 first, the service is not reachable through that host until the container exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

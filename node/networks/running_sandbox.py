@@ -1,7 +1,5 @@
 """The sandbox of a running container: its networks, default route, name server and files."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ libnetwork/service_common.go). A service's name resolves to its virtual IP as lo
 task.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -4,8 +4,6 @@ For a real container, the kernel validates the names and values. For an emulated
 no effect, but this module validates them against Linux's list (Documentation/networking/ip-sysctl.rst).
 """
 
-from __future__ import annotations
-
 import re
 
 from ..errors import Failed

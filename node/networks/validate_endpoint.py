@@ -3,8 +3,6 @@
 Source: moby daemon/container_operations.go (validateEndpointSettings).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network

@@ -5,8 +5,6 @@ It looks at the request alone. Whether the name, the subnet and the driver are a
 and libnetwork/network.go (validateConfiguration).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from ipaddress import IPv6Network, ip_address, ip_network

@@ -1,7 +1,5 @@
 """Reads the state of a node's load balancers: their tasks, and each task's number of connections."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

@@ -5,8 +5,6 @@ host ADDRESS` or `[src|dst] net CIDR`. Primitives combine with `not`, `and`, `or
 `or` have the same precedence, and associate from left to right.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

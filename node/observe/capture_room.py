@@ -1,7 +1,5 @@
 """Shares the buffer of a capture among segments, so that a busy network leaves room for the others."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ A frame that matches the filter is buffered, or only counted if the buffer is fu
 buffer in batches (node/model/capture.py). Interface names are looked up only then, to keep forwarding fast.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable

@@ -3,8 +3,6 @@
 These wrappers go around those of node/chaos/, so injected delays are measured too.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -109,7 +107,7 @@ class TimedControlRpcTransport:
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Stream a container's log from another node.
 
         No latency is recorded, because the duration of a log stream does not show how fast that node

@@ -1,7 +1,5 @@
 """Reads a node's metrics, and emits an event when packets are dropped again after a quiet period."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

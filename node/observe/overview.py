@@ -1,7 +1,5 @@
 """Collects a node's data for the live page, from records and counters, without slowing down packets."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Gives the captured frames of encrypted overlays the form that a client has asked for."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..datapath.encryption import FrameWithEspPacket

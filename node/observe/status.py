@@ -1,7 +1,5 @@
 """Reads the status of a node, the tables that it forwards frames by, and its drop counters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ Each event carries the revision at which the node saw the change, so that the lo
 aligned. What already existed when the node joined is reported only as counts.
 """
 
-from __future__ import annotations
-
 from ..interfaces import Telemetry
 from ..model.member import Member
 from ..model.network import EndpointRecord, NetworkRecord

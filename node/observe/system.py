@@ -1,7 +1,5 @@
 """Describes the node for `docker info` and `docker version`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 import msgspec

@@ -4,8 +4,6 @@ Each event goes to the topic events/KIND. The retained topics `state` and `recen
 published when they change, and `metrics` every five seconds.
 """
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Mapping

@@ -20,8 +20,6 @@ Calls to an unreachable plugin are retried. One window is not covered: if this n
 allocated a pool or an address but before the compensation is persisted, the allocation leaks.
 """
 
-from __future__ import annotations
-
 from collections.abc import KeysView, Mapping
 from dataclasses import dataclass
 

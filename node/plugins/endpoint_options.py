@@ -5,8 +5,6 @@ the ports that are published (moby: daemon/network.go buildCreateEndpointOptions
 daemon/container_operations.go buildSandboxOptions, libnetwork/netlabel).
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable
 from typing import Any

@@ -9,8 +9,6 @@ released. One exception: a pool or an address that is already in use here must n
 libnetwork/ipams/remote/remote.go, network.go ipamAllocateVersion, docs/ipam.md.)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import IPv4Interface, IPv4Network
 from typing import Any

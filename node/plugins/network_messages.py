@@ -3,8 +3,6 @@
 Go programs write null for empty values, so nearly everything may be None.
 """
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv4Interface
 

@@ -5,8 +5,6 @@ returns an error ("Err"), there is nothing to undo, and that call is discarded. 
 outcome is unknown, so it stays (moby: libnetwork/drivers/remote/driver.go, docs/remote.md).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 

@@ -12,8 +12,6 @@ daemon/pkg/plugin/store.go). Each row below shows a kind of failure and its erro
     Err (Error for IPAM)      remote: <text>
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, TypeVar

@@ -1,7 +1,5 @@
 """Registers every stub program that an emulated container can run."""
 
-from __future__ import annotations
-
 from . import system, text, web
 from .ip import conntrack, ip
 from .net_tools import ifconfig, route

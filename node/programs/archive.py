@@ -3,8 +3,6 @@
 Source: moby daemon/archive_unix.go.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io
@@ -75,7 +73,7 @@ class InMemoryContainerFileSystem(InMemoryFileSystem):
     async def delete_container_directory(self) -> None:
         self.writable_layer.clear()
 
-    async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes, None]:
+    async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes]:
         yield self._build_tar(path)
 
     def _build_tar(self, path: str) -> bytes:

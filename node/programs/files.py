@@ -4,8 +4,6 @@ It has three layers, as in overlayfs. From top to bottom, they hold the changes 
 files that Docker generates (such as /etc/hosts), and the image. Volumes are mounted over them.
 """
 
-from __future__ import annotations
-
 import errno
 import posixpath
 from collections.abc import Callable, Mapping, MutableMapping, Sequence

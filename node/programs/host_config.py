@@ -1,7 +1,5 @@
 """Applies `docker run --sysctl` to emulated containers, and warns of options that have no effect on them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ..errors import Failed

@@ -1,7 +1,5 @@
 """Reads an HTTP response for a client, piece by piece (RFC 9112)."""
 
-from __future__ import annotations
-
 import re
 
 from ..interfaces import ProgramConnection

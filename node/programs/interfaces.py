@@ -1,7 +1,5 @@
 """Changes the addresses and the MTU of a container's interfaces, for ip and ifconfig."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ ip shows a container's interfaces, routes and neighbours, and changes its interf
 lists and deletes the connections in a host's NAT table.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 Each value comes from the emulated stack, so a setting that the stack lacks has no file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..stack.inspect import InterfaceSnapshot, NetworkNamespaceSnapshot

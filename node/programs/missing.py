@@ -1,7 +1,5 @@
 """Tells whether a command that the stub programs lack would have worked in the real image."""
 
-from __future__ import annotations
-
 from ..model.container import ContainerRecord
 from ..runtime import catalogue
 from .removed import INSTEAD, SHELL_INSTEAD

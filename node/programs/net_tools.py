@@ -1,7 +1,5 @@
 """The stub programs route and ifconfig, which imitate those of BusyBox."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Sequence

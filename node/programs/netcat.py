@@ -6,8 +6,6 @@ nc HOST PORT                         nc -l -p PORT        one connection
 echo hello | nc -u -w 1 HOST PORT    nc -u -l -k PORT     -k: keep serving further clients
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import replace

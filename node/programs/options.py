@@ -1,7 +1,5 @@
 """Parses the command lines of stub programs. An unsupported option is an error, never ignored."""
 
-from __future__ import annotations
-
 import getopt
 import re
 from dataclasses import dataclass

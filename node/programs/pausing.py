@@ -4,8 +4,6 @@ The awaited operation may still complete, but the coroutine resumes only when th
 container's IP stack keeps running, so it still answers pings.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Generator
 from typing import Any, Generic, TypeVar
@@ -14,7 +12,7 @@ Result = TypeVar("Result")
 
 
 class _YieldToEventLoop:
-    def __await__(self) -> Generator[None, None, None]:
+    def __await__(self) -> Generator[None]:
         yield
 
 

@@ -4,8 +4,6 @@ ping sends ICMP echo requests at an interval, and prints the replies and statist
 routers on the path to a host by sending echo requests with increasing TTL.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

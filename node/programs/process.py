@@ -1,7 +1,5 @@
 """The execution context of a stub program: its arguments and streams, and its container's resources."""
 
-from __future__ import annotations
-
 import asyncio
 import posixpath
 import random

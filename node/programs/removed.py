@@ -1,7 +1,5 @@
 """Suggests alternatives to stub programs, such as curl, that only earlier releases of Shoal had."""
 
-from __future__ import annotations
-
 _REAL = "under `shoal up`, the image nicolaka/netshoot has the real one"
 _SCRIPT = "use a script in the image python"
 

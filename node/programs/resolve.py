@@ -3,8 +3,6 @@
 getent uses this resolver; nslookup queries a name server directly.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re
@@ -127,7 +125,7 @@ class NameResolver:
         """Query all servers in parallel, as musl does. Return the first response, or None on failure."""
         try:
             wire = _serialize_query(name, kind)
-        except (dns.exception.DNSException, ValueError):
+        except dns.exception.DNSException, ValueError:
             return None
         identity = self._rng.randrange(65536).to_bytes(2, "big")
         socket = await self._sockets.open_udp(has_ipv6=any(":" in server for server in servers))

@@ -1,7 +1,5 @@
 """Changes a container's routes, for `ip route` and `route`, with the errors of BusyBox and Linux."""
 
-from __future__ import annotations
-
 import errno
 import re
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ except SIGKILL. So `docker stop` of a plain `sleep` takes ten seconds (pid_names
 all other processes of the container are killed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import posixpath
 import random

@@ -1,7 +1,5 @@
 """Byte streams of programs: pipes of limited size, and the writers for standard output and error."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 Those can be set with `docker run --sysctl`, with the stub program sysctl, or through files in /proc/sys.
 """
 
-from __future__ import annotations
-
 import errno
 import re
 

@@ -1,7 +1,5 @@
 """Small programs about the container and its processes: sleep, hostname, ps, env, id, test and others."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """The registry of stub programs, with functions to look them up and run them. applets.py registers them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from .files import NoSpaceLeftError

@@ -4,8 +4,6 @@ It echoes keystrokes, handles line editing, passes complete lines to the program
 signals. In the program's output, it converts each newline to CR NL.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..runtime.signals import SIGINT, SIGQUIT

@@ -1,7 +1,5 @@
 """Small programs for files and text: cat, echo, grep, head, ls, mkdir, rm, tail, tee, touch and wc."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import AsyncIterator

@@ -3,8 +3,6 @@
 It acts like ping, nslookup, wget and nc of BusyBox, which a scenario runs where this module cannot.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -4,8 +4,6 @@ The server's default page shows the server, the client and the request. Each con
 serves one request. `docker pause` freezes them all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from datetime import UTC, datetime

@@ -5,8 +5,6 @@ records its server, though (node/edge/fast_path/ports.py). When a packet of an u
 switchboard, because of a fault, a capture or a pause, the record is read and both tables get their entries.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator

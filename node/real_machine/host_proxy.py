@@ -5,8 +5,6 @@ IPv6. Their packets end in an emulated stack that has the host's LAN address. No
 stack, so it opens no port to the LAN.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

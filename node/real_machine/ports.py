@@ -1,7 +1,5 @@
 """The ports of a host that are open on the real machine, and the port on the LAN that each leads to."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Opens a host's ports on the real machine, and leads their clients through the LAN."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass

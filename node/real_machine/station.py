@@ -6,8 +6,6 @@ through docker-proxy. Only frames of the stack itself make such entries, so a po
 127.0.0.1 stays closed to a sender on the LAN that claims the same address.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Sources: capabilities(7); moby oci/caps/utils.go, defaults.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

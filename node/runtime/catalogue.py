@@ -4,8 +4,6 @@ They are small stand-ins for the Docker Hub images of the same names. Each has a
 real programs, or stub programs where real ones cannot run.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 from dataclasses import dataclass

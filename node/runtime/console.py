@@ -4,8 +4,6 @@ The log holds timestamped lines, and drops the oldest first. New output also goe
 attach` and `docker logs -f`, and to registered callbacks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
@@ -124,7 +122,7 @@ class ConsoleReader:
                 self._drained.set()
             yield output
 
-    async def read_batches(self, bytes_max: int) -> AsyncGenerator[Sequence[Output], None]:
+    async def read_batches(self, bytes_max: int) -> AsyncGenerator[Sequence[Output]]:
         """Yield the output in batches of whatever is ready, each up to about ``bytes_max`` bytes."""
         batch: list[Output] = []
         size = 0

@@ -1,7 +1,5 @@
 """Computes the environment variables of a container's programs, for stubs and real programs alike."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..model.container import ExecSpec

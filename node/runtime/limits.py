@@ -1,7 +1,5 @@
 """Lists the limits on processes and disks, without which a container has an easier time than it should."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

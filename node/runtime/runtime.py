@@ -7,8 +7,6 @@ to its stdin, and run `docker exec` commands beside it.
 Sources: opencontainers/runtime-spec (runtime.md), moby daemon/start.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
@@ -83,7 +81,7 @@ class ContainerFileSystem(PersistableFiles, Protocol):
     async def stat(self, path: str) -> PathStat | None:
         """Return the size, mode and mtime of a file or directory, or None if it does not exist."""
 
-    def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes, None]:
+    def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes]:
         """Yield a tar archive of a file or directory tree, in chunks.
 
         The names in the archive start with the last component of ``path``, which may be "." or "/". An empty

@@ -1,7 +1,5 @@
 """Parses `--security-opt` (moby: daemon/daemon_unix.go, parseSecurityOpt)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The names and numbers of signals."""
 
-from __future__ import annotations
-
 from ..errors import InvalidParameter
 
 SIGHUP, SIGINT, SIGQUIT, SIGKILL, SIGTERM = 1, 2, 3, 9, 15

@@ -3,8 +3,6 @@
 Sources: moby/sys user (GetExecUser, GetAdditionalGroups), busybox coreutils/id.c.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

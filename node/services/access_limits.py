@@ -1,7 +1,5 @@
 """Applies a container's access limit to the services, image tags and published ports that it creates."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

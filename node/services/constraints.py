@@ -5,8 +5,6 @@
 Comparison is case-insensitive, except for label names. Source: swarmkit, manager/constraint.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Fills in the defaults that a client asks for with `insertDefaults` (swarmkit: api/defaults/service.go)."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..model.service_spec import (

@@ -8,8 +8,6 @@ The key is attached to the node's membership lease. Every transaction of the lea
 revision, as a fencing token: a manager that was frozen or partitioned cannot write once another one leads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random
@@ -122,7 +120,7 @@ class Leader:
             except NotLeader:
                 self._telemetry.emit("leader.superseded", node=self._membership.me.name)
                 self._term = 0
-            except (Unavailable, LeaseExpired):
+            except Unavailable, LeaseExpired:
                 # The last transaction may still be applied. Starting a new term fences it off.
                 self._term = 0
                 await self._clock.sleep(RETRY_S)

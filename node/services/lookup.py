@@ -1,7 +1,5 @@
 """Finds swarm records by id, name or id prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeVar
 

@@ -4,8 +4,6 @@ The events come from changes to services, nodes, networks, secrets and configs i
 managers emit the same events. Tasks cause no swarm events, but their containers emit events on their node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

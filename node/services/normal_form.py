@@ -5,8 +5,6 @@ spec, whichever fields it omits. Only what the engine itself fills in is filled 
 restart policy stay absent until a client asks for them (moby: daemon/cluster/convert/service.go).
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter

@@ -4,8 +4,6 @@ A port in ingress mode is open on every host, so it conflicts with any other use
 with each other only on the same host, which the scheduler handles when it places tasks.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Container, Iterable, Iterator
 from itertools import chain

@@ -1,7 +1,5 @@
 """Validates a service's references to networks, secrets and configs, and finds who references them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..model.service import ServiceRecord

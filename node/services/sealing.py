@@ -7,8 +7,6 @@ Each node has an X25519 key pair. A data key is sealed for a node by encrypting 
 node's public key and an ephemeral key pair, as in RFC 9180. The ``rng`` arguments must be unpredictable.
 """
 
-from __future__ import annotations
-
 import random
 
 from cryptography.exceptions import InvalidTag
@@ -41,7 +39,7 @@ def decrypt_with_key(sealed: bytes, key: bytes) -> bytes:
     """Decrypt sealed data with its key. Raises DecryptionError."""
     try:
         return AESGCM(key).decrypt(NONCE, sealed, None)
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         raise DecryptionError("it was sealed with another key") from None
 
 

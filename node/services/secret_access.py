@@ -4,8 +4,6 @@ For each such node, the store holds a copy of the secret's key, encrypted for th
 the managers that can read the secret adds missing copies, and deletes those that are no longer needed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterable, Mapping

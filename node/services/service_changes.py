@@ -6,8 +6,6 @@ services. Updating also requires the version of the service that the client has 
 on the service's record.
 """
 
-from __future__ import annotations
-
 import random
 
 from msgspec.structs import replace

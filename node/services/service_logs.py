@@ -3,8 +3,6 @@
 Lines are passed on as they arrive. Each task's lines stay in order, but there is no order between tasks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable
 from contextlib import aclosing
@@ -21,7 +19,7 @@ from ..tasks import TaskScope
 LINES_WAITING_MAX = 256
 """Limit of the queue. A slow client thus applies backpressure to the nodes."""
 
-ReadLog = Callable[[TaskRecord, DockerLogsOptions], AsyncGenerator[Output, None]]
+ReadLog = Callable[[TaskRecord, DockerLogsOptions], AsyncGenerator[Output]]
 """Yields the lines of a task's log. Raises Unavailable if its node does not answer."""
 
 
@@ -46,7 +44,7 @@ class ServiceLogMerger:
         self._cache = cache
         self._read = read
 
-    def of_service(self, identity: str, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine, None]:
+    def of_service(self, identity: str, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine]:
         """Yield a service's log lines. With ``spec.follow``, include new tasks while the service exists.
 
         Raises Unavailable if this node is not a manager. If some nodes did not deliver their logs, Failed is
@@ -58,7 +56,7 @@ class ServiceLogMerger:
             lambda view: identity in view.services.by_id,
         )
 
-    def of_task(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine, None]:
+    def of_task(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[TaskLogLine]:
         """Yield the log lines of one task.
 
         Raises Unavailable if this node is not a manager, or Failed at the end if the log is incomplete.
@@ -84,7 +82,7 @@ class _MergedLogStream:
 
     async def stream_task_lines(
         self, chosen: Chosen, may_grow: Callable[[View], bool]
-    ) -> AsyncGenerator[TaskLogLine, None]:
+    ) -> AsyncGenerator[TaskLogLine]:
         """Yield the log lines of the tasks that ``chosen`` selects from the view, as the lines arrive."""
         self._start_producer(self._start_readers(chosen, may_grow), "tasks")
         try:

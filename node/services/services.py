@@ -3,8 +3,6 @@
 The leader reads it from there, and creates the tasks.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Both are immutable, except for their labels. Source: swarmkit, manager/controlapi/secret.go.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Callable, Mapping, Sequence

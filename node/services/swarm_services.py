@@ -1,7 +1,5 @@
 """Wires up and starts the components of a node that implement swarm services."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field

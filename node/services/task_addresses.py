@@ -5,8 +5,6 @@ Shoal, the task's node allocates them later. So the leader only counts the free 
 that assigned tasks and their nodes' load balancers are about to take.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import cached_property
 

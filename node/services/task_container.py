@@ -3,8 +3,6 @@
 Source: moby daemon/cluster/executor/container/container.go.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Mapping
 from typing import Any

@@ -8,8 +8,6 @@ The container stays until the task's record is gone. Source: moby
 daemon/cluster/executor/container/controller.go, swarmkit agent/exec/controller.go.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -247,7 +245,7 @@ class TaskController:
         while True:
             try:
                 return await self._context.containers.stop(container.id, timeout_s=None, signal=None)
-            except (NotFound, NotModified):
+            except NotFound, NotModified:
                 return None
             except NodeError:
                 await self._context.clock.sleep(RETRY_S)

@@ -5,8 +5,6 @@ Unless the service specifies another path, a secret is mounted at /run/secrets/N
 Source: moby, container/container_unix.go (SecretMounts, ConfigMounts).
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Mapping, Sequence

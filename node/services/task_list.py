@@ -1,7 +1,5 @@
 """Reads tasks as `docker service ps` shows them, and counts them as `docker service ls` does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

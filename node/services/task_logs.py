@@ -6,8 +6,6 @@ that node to read and send the log.
 A task has a log as long as its record and its container exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing, closing
 from dataclasses import dataclass
@@ -51,7 +49,7 @@ class TaskLogReader:
     _instances: ContainerInstanceRegistry
     _calls: ControlRpcTransport
 
-    async def read(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[Output, None]:
+    async def read(self, task: TaskRecord, spec: DockerLogsOptions) -> AsyncGenerator[Output]:
         """Yield the lines of a task's log in order; none if its container is gone.
 
         With ``spec.follow``, wait for the container, and end when it exits. Use with contextlib.aclosing.
@@ -77,10 +75,10 @@ class TaskLogReader:
                 async for piece in pieces:
                     for line in _lines.decode(piece):
                         yield line
-        except (NodeUnreachable, msgspec.MsgspecError):
+        except NodeUnreachable, msgspec.MsgspecError:
             raise Unavailable(f"node {task.node} is not available") from None
 
-    def answer(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    def answer(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         """Handle another node's request for a task's log, and return the log as a stream.
 
         Raises NodeUnreachable if the encoded request, ``wanted``, is malformed, or if ``sender`` is not a
@@ -95,14 +93,12 @@ class TaskLogReader:
             raise NodeUnreachable(f"the request cannot be read: {error}") from None
         return self._encode_log(request)
 
-    async def _encode_log(self, request: LogRequest) -> AsyncGenerator[bytes, None]:
+    async def _encode_log(self, request: LogRequest) -> AsyncGenerator[bytes]:
         async with aclosing(self._read_local_log(request.task, request.lines)) as own:
             async for lines in own:
                 yield encode(lines)
 
-    async def _read_local_log(
-        self, task: str, spec: DockerLogsOptions
-    ) -> AsyncGenerator[Sequence[Output], None]:
+    async def _read_local_log(self, task: str, spec: DockerLogsOptions) -> AsyncGenerator[Sequence[Output]]:
         """Yield the log of a task on this node, in batches of lines."""
 
         def has_container(view: View) -> bool:
@@ -142,5 +138,5 @@ class NodeControlRpcHandler:
     async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
         return await self.membership.reachability.check_for_other_member(sender, suspects)
 
-    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         return self.logs.answer(sender, wanted)

@@ -3,8 +3,6 @@
 While the store is busy or unreachable, the latest status of each task is buffered and written later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from itertools import islice

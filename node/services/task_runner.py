@@ -4,8 +4,6 @@ The swarm's view holds the tasks and their desired states. While the store is un
 as they are.
 """
 
-from __future__ import annotations
-
 from ..model.service import SecretKeyRecord, TaskRecord
 from ..state.view import Changes
 from ..swarm.membership import Membership

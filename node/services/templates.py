@@ -7,8 +7,6 @@ driver is "golang". Such data can also call the functions `env`, `secret` and `c
 Source: swarmkit, template/context.go and expand.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

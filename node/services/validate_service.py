@@ -4,8 +4,6 @@ The order of the checks and their messages match Docker's (swarmkit: manager/con
 validateServiceSpec).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

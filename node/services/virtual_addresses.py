@@ -5,8 +5,6 @@ container's address, so no address is given out twice. If a network is full, the
 and the leader reserves its virtual IP later.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 The caller waits for both directions, outside the call's timeout. So distance alone fails no call.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from functools import partial
@@ -39,7 +37,7 @@ class DistantControlTransport:
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Stream another node's log, which begins one round trip later."""
         site = self._site_at(address)
         await self._links.wait_for_message(self._links.link_to(site))

@@ -4,8 +4,6 @@ There is no process for a link, which every packet would have to pass. Each send
 the only state that the nodes share is the queue of a limited bandwidth (node/edge/link_queues.py).
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Iterator

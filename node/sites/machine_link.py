@@ -1,7 +1,5 @@
 """Leads the frames between a host and the user's machine over the link between their sites."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

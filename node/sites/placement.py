@@ -1,7 +1,5 @@
 """Puts a node into its site, by wrapping the interfaces through which it reaches other sites."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shoal.kvstore.store import Store

@@ -1,7 +1,5 @@
 """Delays the requests, responses and watch events between a node and an etcd in another site."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager

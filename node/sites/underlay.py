@@ -1,7 +1,5 @@
 """Leads the datagrams for hosts of other sites over the links to those sites."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..chaos.delayed_sender import DelayedSender

@@ -4,8 +4,6 @@ Packets for a service, and replies from its tasks, are reassembled, translated (
 else goes to the sandbox's ordinary IP stack, which answers ARP and pings, and resets expired connections.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 A stub has the emulated sockets below. A real container has the kernel's (node/edge/netns/client_sockets.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Ping sockets of one stack: their ICMP echo identifiers and receive queues (RFC 792)."""
 
-from __future__ import annotations
-
 import errno
 import random
 from collections import deque

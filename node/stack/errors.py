@@ -1,7 +1,5 @@
 """Socket errors: OSErrors with Linux's errno values and messages."""
 
-from __future__ import annotations
-
 import errno
 import os
 

@@ -5,8 +5,6 @@ may not be fragmented. A packet that the firewall forbids is dropped silently. N
 before routing, and the source after routing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

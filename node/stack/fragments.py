@@ -5,8 +5,6 @@ is missing. If fragments overlap, the whole packet is discarded, because overlap
 5722; Linux does so for IPv4 as well).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ It answers echo requests, and delivers echo replies to ping sockets. It passes a
 protocol that sent the offending packet, and sends errors where RFC 1122 allows them.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Snapshots of a network namespace, for `ip addr`, `ip route`, `ip neigh` and `ss`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..model.address import BROADCAST_MAC, format_ip, format_mac, is_link_local

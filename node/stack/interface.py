@@ -1,7 +1,5 @@
 """The interfaces of a stack, with their addresses and counters."""
 
-from __future__ import annotations
-
 import builtins
 import errno
 from collections import deque

@@ -6,8 +6,6 @@ namespace. Packets from the real namespace are sent as if they came from an emul
 A host needs this while real programs use the host's network (node/edge/netns/host_network.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..datapath.drops import DropReason

@@ -4,8 +4,6 @@ The server receives the packets sent to 127.0.0.11:53 without occupying the port
 in the container can still bind port 53.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from .namespace import EmulatedNetworkNamespace

@@ -1,7 +1,5 @@
 """A network namespace: a stack, its clock, and the timer that wakes the stack."""
 
-from __future__ import annotations
-
 import random
 
 from ..datapath.counters import Counters

@@ -8,8 +8,6 @@ FAILED.
 The table sends nothing itself; it tells the stack which requests to send.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from enum import StrEnum

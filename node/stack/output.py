@@ -4,8 +4,6 @@ A packet to one of the stack's own addresses goes through loopback, or to a cont
 port. A packet that exceeds the MTU is fragmented, or fails with EMSGSIZE if it has the Don't Fragment flag.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 The packets bypass the host's firewall and NAT, and keep their TTL (Linux: ipvlan_process_outbound).
 """
 
-from __future__ import annotations
-
 from ..datapath.counters import Counters
 from ..datapath.drops import DropReason
 from ..wire import ethernet, ip

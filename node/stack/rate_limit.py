@@ -4,8 +4,6 @@ The figures are Linux's (net/ipv4/icmp.c, inet_peer_xrlim_allow): one error a se
 once, so that a traceroute with three probes a hop never waits.
 """
 
-from __future__ import annotations
-
 INTERVAL_S = 1.0
 BURST = 6
 DESTINATIONS_MAX = 1024

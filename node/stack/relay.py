@@ -1,7 +1,5 @@
 """Relays bytes between two connections, emulated or real, with half-close and back pressure."""
 
-from __future__ import annotations
-
 import asyncio
 
 from ..interfaces import AbortableConnection, ProgramConnection

@@ -4,8 +4,6 @@ IPv4 uses ARP (RFC 826), and IPv6 uses neighbour discovery (RFC 4861); they shar
 unresolved next hop is queued until a reply arrives, or until the resolution times out.
 """
 
-from __future__ import annotations
-
 from ..datapath.counters import Counters
 from ..datapath.drops import DropReason
 from ..model.address import BROADCAST_MAC, ZERO_IPV4, ZERO_IPV6, is_multicast_or_broadcast

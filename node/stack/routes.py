@@ -1,7 +1,5 @@
 """The routing table of one stack, with longest-prefix match (RFC 1812 section 5.2.4.3)."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Container, Sequence
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ has its own sockets, and may have its own files.
 The terms are those of Docker's Container Network Model (moby: libnetwork/docs/design.md).
 """
 
-from __future__ import annotations
-
 import copy
 import random
 from collections.abc import Callable, Mapping

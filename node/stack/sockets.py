@@ -4,8 +4,6 @@ Addresses are strings. Errors are OSErrors with the errno that Linux would give.
 timeouts, so callers use ``asyncio.timeout``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Awaitable, Callable

@@ -8,8 +8,6 @@ The stack does no I/O. Callers pass in frames and the current time, and frames l
 ``transmit`` callback. For timeouts, callers must call run_due_timers() at the time ``wake_at``.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 from collections.abc import Callable

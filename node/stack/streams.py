@@ -3,8 +3,6 @@
 Errors are OSErrors with the errno that Linux would give. Timeouts are the caller's job.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from ..model.address import format_ip, parse_ip
@@ -242,7 +240,7 @@ async def connect(
     stream = start_connect(namespace, owned, remote, (source or UNBOUND[0], source_port))
     try:
         await stream.connected()
-    except (OSError, asyncio.CancelledError):
+    except OSError, asyncio.CancelledError:
         stream.abort()
         raise
     return stream

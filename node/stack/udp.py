@@ -1,7 +1,5 @@
 """UDP of one stack (RFC 768): sends and receives datagrams, and handles ICMP errors about them."""
 
-from __future__ import annotations
-
 import errno
 from dataclasses import dataclass
 

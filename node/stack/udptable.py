@@ -4,8 +4,6 @@ Binding follows Linux (net/ipv4/udp.c, inet_connection_sock.c) without SO_REUSEA
 are OSErrors with the errno that a program would see.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 from collections import deque

@@ -1,7 +1,5 @@
 """Encodes records as JSON for the stores, and decodes them. People can read it with etcdctl."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import TypeVar
 

@@ -4,8 +4,6 @@ The engine keeps the last 256 events (moby: daemon/events/events.go). The stream
 slowly ends, so that memory stays bounded.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable

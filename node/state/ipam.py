@@ -6,8 +6,6 @@ endpoint the lowest free address. The swarm allocates the *next* address after t
 released address is reused as late as possible.
 """
 
-from __future__ import annotations
-
 import hashlib
 import random
 from collections.abc import Collection, Container, Iterable, Iterator

@@ -38,8 +38,6 @@ Each row below shows a key and what is stored under it:
 The swarm's store and a node's own have the same layout, so the same code serves both scopes.
 """
 
-from __future__ import annotations
-
 ROOT = "/shoal/v1/"
 NOTHING = ROOT + "nothing/"
 """No key has this prefix, so listing it only tells the store's revision."""

@@ -1,7 +1,5 @@
 """Indexes a store's networks by the values that must be unique: names, subnets and VNIs."""
 
-from __future__ import annotations
-
 from ipaddress import ip_network
 
 from ..model.network import DEFAULT_IPAM, FAMILIES, NetworkRecord, Subnet

@@ -1,7 +1,5 @@
 """Checks whether a network is in use, and so cannot be removed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..errors import Forbidden, InvalidParameter

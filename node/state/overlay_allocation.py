@@ -1,7 +1,5 @@
 """Decides whether a new overlay network must wait until its subnet is free, and chooses its VNIs."""
 
-from __future__ import annotations
-
 from ipaddress import ip_network
 
 from ..model.choices import record_choice

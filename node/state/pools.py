@@ -4,8 +4,6 @@ Two CIDR blocks are either nested or disjoint. So two queries find every overlap
 within this one, and does a larger taken block contain it? Neither scans all blocks.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterable
 from ipaddress import IPv4Network, IPv6Network

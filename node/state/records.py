@@ -8,8 +8,6 @@ Each row below shows an example of a key and the value that it must hold:
 A value may come from another version, or from a person with etcdctl. It is validated here and nowhere else.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
 

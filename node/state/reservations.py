@@ -10,8 +10,6 @@ any free address is taken. All this is only an optimization: the transactions gu
 allocated twice.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Container
 from dataclasses import dataclass, field

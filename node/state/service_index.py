@@ -1,7 +1,5 @@
 """Indexes services, their tasks and the tasks' endpoints: by service, by node, and by task."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import TypeVar
 

@@ -7,8 +7,6 @@ A node has two such caches: one for the swarm's store, which all nodes share ove
 store of local networks and containers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

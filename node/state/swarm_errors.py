@@ -1,7 +1,5 @@
 """Builds errors in SwarmKit's format: the engine passes on a manager's gRPC status code and message."""
 
-from __future__ import annotations
-
 from .. import errors
 from ..errors import Conflict, Failed, InvalidParameter, NotFound
 

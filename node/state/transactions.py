@@ -9,8 +9,6 @@ checks the network's record, the node's record in a swarm, and that the address 
 checks its record.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from dataclasses import dataclass, field
 from ipaddress import ip_network

@@ -9,8 +9,6 @@ transactions' conditions keep the records correct. So a change stops waiting for
 dead. etcd's own lock works the same way (client/v3/concurrency).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable

@@ -5,8 +5,6 @@ by hand or by another version of Shoal, and the node ignores them (view.py). Wit
 would not see why a network or a container is missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 

@@ -5,8 +5,6 @@ View.apply_update applies a snapshot or a batch of watch events, and returns the
 A node decides everything from its views. Only the store's watch changes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, KeysView, Mapping
 from copy import copy
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Chooses the VXLAN network identifiers of overlay networks, from 4096 upwards (moby: overlay/ovmanager)."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """Maps addresses to node names, and VNIs to network names."""
 
-from __future__ import annotations
-
 from ..config import LanNeighborAddresses, NodeConfig
 from ..interfaces import Channel
 from ..model.member import Member

@@ -1,7 +1,5 @@
 """Validates join requests, and builds the transactions that store join tokens and reserve node names."""
 
-from __future__ import annotations
-
 import hmac
 import random
 

@@ -4,8 +4,6 @@ The keys are stored just before the first encrypted network, so a node that sees
 the leader changes, the timer for the next rotation restarts (swarmkit: manager/keymanager/keymanager.go).
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from functools import partial

@@ -8,8 +8,6 @@ node, but it keeps its endpoints and addresses. A node does the same with a memb
 (reachability.py).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

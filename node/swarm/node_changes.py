@@ -4,8 +4,6 @@ The rules are those of swarmkit (manager/controlapi/node.go). The endpoints of a
 and it gets no new ones (node/state/transactions.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import msgspec

@@ -12,8 +12,6 @@ A member that is only slow must stay. So a timeout counts only while this node h
 member's lease would show whether it lives. The timeout also grows with the machine's load.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Iterable, Sequence

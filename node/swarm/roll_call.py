@@ -10,8 +10,6 @@ manager's reaction and whether the manager counts as alive:
 So a fault on the calls between nodes delays a write for one lease at most, and never makes it fail.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence

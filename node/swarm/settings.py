@@ -4,8 +4,6 @@ A swarm whose nodes were started together, as by `shoal up`, has no stored setti
 changes the settings, they are derived from the nodes' config.
 """
 
-from __future__ import annotations
-
 import hashlib
 import random
 from base64 import b64encode

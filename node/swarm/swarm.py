@@ -1,7 +1,5 @@
 """Implements `docker node` and the swarm section of `docker info`, and admits new nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -7,8 +7,6 @@
 +--------+--------+----+----+----------+------------+-----------+------------+-----------+
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ..model.address import ZERO_MAC

@@ -4,8 +4,6 @@ Adding with end-around carry is arithmetic modulo 65535, so the sum of all words
 read as one large number, modulo 65535: one operation in C instead of a loop in Python.
 """
 
-from __future__ import annotations
-
 
 def checksum(data: bytes) -> int:
     """The checksum of some bytes, as a host-order number; an odd last byte is padded with zero."""

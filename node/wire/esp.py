@@ -10,8 +10,6 @@ VXLAN header without the flag 0x08, and with 50 in its second byte. The label's 
 serves faults and counters, and never decides where a frame goes.
 """
 
-from __future__ import annotations
-
 from hmac import compare_digest
 from struct import Struct
 

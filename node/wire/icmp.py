@@ -7,8 +7,6 @@ Both versions parse into the same classes, which use IPv4's types and codes. The
 of the enclosing IP packet, because ICMPv6's checksum covers them. Without addresses, IPv4 is assumed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from . import ipv6

@@ -1,7 +1,5 @@
 """Parses IPv4 and IPv6 packets into one Packet class, whose address length tells the IP version."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from . import ethernet, ipv4, ipv6

@@ -12,8 +12,6 @@ Hop-by-hop options are carried but not interpreted. Parsing stops at any extensi
 does not show, and that header's number is reported as the payload's protocol.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple
 

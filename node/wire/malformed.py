@@ -1,7 +1,5 @@
 """The exception that all packet parsers raise for invalid input."""
 
-from __future__ import annotations
-
 
 class MalformedPacket(ValueError):
     """Raised by every parse() for an invalid packet. Callers catch it and count a drop."""

@@ -9,8 +9,6 @@ Datagrams are joined only if cutting the result gives the same bytes again. So j
 checksum that a fault has damaged, or hide a segment that is missing, repeated or out of order.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

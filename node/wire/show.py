@@ -1,7 +1,5 @@
 """Formats frames as text, one line per header. Malformed packets are labelled as such."""
 
-from __future__ import annotations
-
 from ..model.address import format_ip, format_ipv4, format_mac
 from . import arp, discovery, ethernet, icmp, ip, ipv4, ipv6, tcp, udp, vlan
 from .malformed import MalformedPacket

@@ -9,8 +9,6 @@ here or in segment_batches.py.
 plain bytes, which then fail the MTU check, so such a mistake shows up as a dropped frame.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from . import ethernet, ipv6, vlan

@@ -10,8 +10,6 @@
 +---------------+---------------+---------------+---------------
 """
 
-from __future__ import annotations
-
 import struct
 
 import msgspec

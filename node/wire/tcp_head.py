@@ -1,7 +1,5 @@
 """Reads the TCP header of a frame that may be truncated, or a super-frame."""
 
-from __future__ import annotations
-
 import struct
 from typing import NamedTuple, TypeAlias
 

@@ -9,8 +9,6 @@ PCP (3 bits) is a priority, DEI (1 bit) says what may be dropped first, VID (12 
 with VID 0 carries a priority only: the frame belongs to no VLAN. VID 4095 is reserved.
 """
 
-from __future__ import annotations
-
 from .ethernet import HEADER_BYTES
 from .malformed import MalformedPacket
 

@@ -8,8 +8,6 @@
 Reserved bits are zero when sent and ignored when received (section 5).
 """
 
-from __future__ import annotations
-
 HEADER_BYTES = 8
 VNI_MAX = 2**24 - 1
 OVERHEAD_BYTES = 50

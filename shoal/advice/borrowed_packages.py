@@ -4,8 +4,6 @@ Shoal never switches to another interpreter by itself. Programs that rely on its
 a project's folder cannot choose what runs on this machine.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

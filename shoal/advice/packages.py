@@ -4,8 +4,6 @@ Callers pass Debian 13 package names, which are translated for the distribution 
 needs no installed package.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import shlex

@@ -3,8 +3,6 @@
 It searches text, because Python code also stands in shell scripts and behind `python -c`.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 import os

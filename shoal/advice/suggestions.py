@@ -4,8 +4,6 @@ The commands depend on the user's PATH, working directory and environment variab
 in processes that were started from the user's shell.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Lets `shoal sim` and `shoal play` take a Compose file: finds its stores, and saves a scenario for them."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Lets users give `shoal chaos` the name of a Compose service instead of the names of its containers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shoal.cluster.engine_client import (

@@ -1,7 +1,5 @@
 """Helps a user who has named a container where a command expects a node."""
 
-from __future__ import annotations
-
 import shlex
 
 from shoal.advice.suggestions import docker_env_command

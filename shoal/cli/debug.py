@@ -3,8 +3,6 @@
 Virtual time advances only while a command at the prompt needs it.
 """
 
-from __future__ import annotations
-
 import math
 import shlex
 import sys
@@ -153,7 +151,7 @@ def _read_guest_command(now: float) -> tuple[list[str], Path | None]:
             return ["capture", "--for", f"{lasts}s", *words[3:]], file
         except OSError as error:
             click.echo(f"cannot write {words[1]}: {error.strerror}")
-        except (IndexError, click.BadParameter):
+        except IndexError, click.BadParameter:
             click.echo("name a file and a time: capture lost.pcapng 2s port 5432")
     return words, None
 

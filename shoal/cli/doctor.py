@@ -1,7 +1,5 @@
 """The checks of `shoal doctor`. Each tries a feature on this machine, and says how to fix what is missing."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import platform
@@ -234,7 +232,7 @@ def _check_resource_limits() -> DoctorCheckResult:
     try:
         with tempfile.TemporaryDirectory(dir=home(), prefix="doctor-", ignore_cleanup_errors=True) as folder:
             found = asyncio.run(probe_limitable_resources(Path(folder), IMAGES_CACHE))
-    except (NodeError, OSError):  # the "real programs" check reports the reason
+    except NodeError, OSError:  # the "real programs" check reports the reason
         return DoctorCheckResult("warning", "not checked, because no real programs run")
     if missing := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"

@@ -1,7 +1,5 @@
 """Chooses the exit code of a command that should give a verdict, but has met an error."""
 
-from __future__ import annotations
-
 from shoal.cli.output import print_error
 from shoal.cluster.record import ClusterTimedOut
 from shoal.node.errors import TimedOut

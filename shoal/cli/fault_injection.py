@@ -5,8 +5,6 @@ first node chooses the fault's id, which the other nodes reuse. If any node refu
 from all nodes.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Warns if a fault of `shoal chaos` hits more, or less, than the user may expect."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 

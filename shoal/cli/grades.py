@@ -1,7 +1,5 @@
 """Prints a student's grade, and converts lab errors into command-line errors."""
 
-from __future__ import annotations
-
 import shutil
 import textwrap
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The click group of the `shoal` command. It imports only the subcommand that is called."""
 
-from __future__ import annotations
-
 import errno
 import signal
 import sys

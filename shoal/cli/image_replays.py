@@ -1,7 +1,5 @@
 """`shoal lab replay` for a Dockerfile: plays one try of a check again, and shows its faults and logs."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import click

@@ -1,7 +1,5 @@
 """`shoal lab run` and `shoal lab replay`: run a student's solution to a lab, and show what happens."""
 
-from __future__ import annotations
-
 import dataclasses
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Plays the runs of `shoal play` on a live cluster."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import AsyncIterator, Callable, Generator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -87,7 +85,7 @@ class LiveScenarioRunner:
         as_played = generate_scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
         return scenario_report(as_played, result, self._replay_command, self._recording, self._search)
 
-    def _play_seeds(self, seeds: Sequence[int]) -> Generator[Result, None, None]:
+    def _play_seeds(self, seeds: Sequence[int]) -> Generator[Result]:
         ignored_interrupts.clear()
         for seed in seeds:
             if ignored_interrupts:

@@ -1,7 +1,5 @@
 """Follows one TCP connection from this machine to a port that a host has opened on it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """Implements `shoal maelstrom test`: runs the test, minimizes a failing run, and builds the report."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Generator, Mapping, Sequence
 from contextlib import closing
@@ -179,7 +177,7 @@ class MaelstromTestRunner:
             )
         return RecordedRun(worst)
 
-    def _play_on_virtual_time(self, seeds: Sequence[int]) -> Generator[RecordedRun, None, None]:
+    def _play_on_virtual_time(self, seeds: Sequence[int]) -> Generator[RecordedRun]:
         """Run the test with each seed on virtual time, and yield the runs.
 
         Most buggy programs already fail with the first seed, so only that run's messages are recorded. The
@@ -189,7 +187,7 @@ class MaelstromTestRunner:
         with closing(play_seeds(partial(play, self.settings, self.choice), seeds[1:])) as results:
             yield from map(RecordedRun, results)
 
-    def _keep_worst_run(self, runs: Generator[RecordedRun, None, None]) -> Generator[Result, None, None]:
+    def _keep_worst_run(self, runs: Generator[RecordedRun]) -> Generator[Result]:
         """Yield the result of each run, and remember the worst run with its messages."""
         tally = VerdictTally[Result]()
         with closing(runs):

@@ -1,7 +1,5 @@
 """The entry point of the `shoal` command. It prints `shoal --help` without importing click."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 import os

@@ -1,7 +1,5 @@
 """Calls nodes over gRPC, and reports errors to the user."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar

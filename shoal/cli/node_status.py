@@ -1,7 +1,5 @@
 """Asks each node whether it is connected to etcd, and which other nodes it considers alive."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from ipaddress import ip_address
@@ -51,7 +49,7 @@ async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus 
         try:
             async with connect_node(entry.config, TIMEOUT_S) as client:
                 return await client.fetch_status()
-        except (NodeUnreachable, NodeError):
+        except NodeUnreachable, NodeError:
             return None
 
     statuses = await asyncio.gather(*(query_node(entry) for entry in entries))

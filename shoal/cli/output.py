@@ -1,7 +1,5 @@
 """Prints tables, JSON, next steps and errors, and defines the options that many subcommands share."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

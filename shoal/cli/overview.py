@@ -1,7 +1,5 @@
 """The subcommands of `shoal` with their summaries, and the text of `shoal --help`. It loads quickly."""
 
-from __future__ import annotations
-
 from shoal.machine.installation import installed_path, manual_page
 
 SUMMARY = "Run emulated Docker hosts, and find out which faults break a system."

@@ -1,7 +1,5 @@
 """Follows one ping or one TCP connection through all nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import math

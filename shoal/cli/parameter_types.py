@@ -1,7 +1,5 @@
 """Click parameter types for durations, fractions, bandwidths, sizes, and names with tab completion."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -35,7 +33,7 @@ class QuantityParam(ParamType):
             return float(value)
         try:
             return self._read(value)
-        except (ValueError, KeyError):
+        except ValueError, KeyError:
             self.fail(f'"{value}" is not a {self.name}: {self._hint}', param, ctx)
 
 

@@ -1,7 +1,5 @@
 """Writes the results of `try`, `play`, `sim` and `maelstrom test`, also after Ctrl-C or SIGTERM."""
 
-from __future__ import annotations
-
 import functools
 import sys
 from collections.abc import Callable, Iterator, Sequence

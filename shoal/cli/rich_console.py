@@ -3,8 +3,6 @@
 This is kept apart from terminal.py because the library is slow to import.
 """
 
-from __future__ import annotations
-
 import io
 import sys
 from typing import Any

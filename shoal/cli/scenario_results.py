@@ -1,7 +1,5 @@
 """Builds the report of a scenario's run, for `shoal play` and `shoal sim`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any

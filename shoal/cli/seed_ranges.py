@@ -1,7 +1,5 @@
 """Parses the value of --seeds, for the `shoal` command, the pytest plugin and the tools in tests/."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import chain

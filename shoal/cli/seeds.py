@@ -1,7 +1,5 @@
 """Parses the options for a search over many seeds, and prints the search's progress and summary."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -64,7 +62,7 @@ class SeedSearchRequest:
 
 
 def search_for_failures(
-    search: SeedSearch[RunT], runs: Generator[RunT, None, None], again: Callable[[RunT], str], *, err: bool
+    search: SeedSearch[RunT], runs: Generator[RunT], again: Callable[[RunT], str], *, err: bool
 ) -> None:
     """Count the results of ``runs`` in ``search`` until the search is over, and show the progress.
 
@@ -138,9 +136,7 @@ def seed_search_from_options(options: Mapping[str, Any], option: str = "--seeds"
     return None
 
 
-def iter_runs_showing_progress(
-    runs: Generator[RunT, None, None], planned: int | None
-) -> Generator[RunT, None, None]:
+def iter_runs_showing_progress(runs: Generator[RunT], planned: int | None) -> Generator[RunT]:
     """Yield each of ``runs`` unchanged, while showing on stderr how many seeds have run and failed."""
     from shoal.search.seeds import format_runs_per_hour
 

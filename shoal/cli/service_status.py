@@ -1,7 +1,5 @@
 """Gathers the services of a swarm, and where their tasks run, for `shoal status`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any

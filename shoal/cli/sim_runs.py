@@ -1,7 +1,5 @@
 """Plays the runs of `shoal sim`: one seed, a search over seeds, or a measurement of recovery times."""
 
-from __future__ import annotations
-
 import dataclasses
 import shlex
 from collections.abc import Generator, Mapping, Sequence
@@ -145,7 +143,7 @@ class SimulationRunner:
             return engine.play_scenario(self.scenario, worst.seed, None)
         return worst
 
-    def _with_gaps(self, runs: Generator[Result, None, None]) -> Generator[Result, None, None]:
+    def _with_gaps(self, runs: Generator[Result]) -> Generator[Result]:
         with closing(runs):
             for run in runs:
                 yield with_gaps(run, self.gaps) if run.passed else run

@@ -1,7 +1,5 @@
 """Shows the sites and links of a cluster in `shoal status`, and says when delayed packets arrive late."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import combinations
 from typing import Any

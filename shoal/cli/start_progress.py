@@ -1,7 +1,5 @@
 """Shows a progress line on the terminal while a cluster starts."""
 
-from __future__ import annotations
-
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.record import Cluster
 

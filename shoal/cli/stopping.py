@@ -1,7 +1,5 @@
 """Stops or deletes a cluster, and tells the user what became of its data."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterable

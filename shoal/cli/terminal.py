@@ -5,8 +5,6 @@ direction. They are printed as \\u001b, so that JSON stays valid. The escape seq
 through: they are marked with a random token that is known only to this process.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -1,7 +1,5 @@
 """Formats the output of `shoal trace`."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 

@@ -1,7 +1,5 @@
 """Connects `shoal try` to the terminal and to the files of its reports."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from functools import partial

@@ -8,8 +8,6 @@ free. The bound socket is the lock: only one bind() succeeds, even if two proces
 different users, and a crash leaves nothing to clean up.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import zlib

@@ -9,8 +9,6 @@ Each row below shows a directory, its files, and where the files belong:
 Only the owner can read the files (0600). Existing files are only replaced on request.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Iterable, Iterator

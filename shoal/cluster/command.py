@@ -1,7 +1,5 @@
 """The commands that the supervisors of live and simulated clusters accept."""
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Connects the `shoal` command to the nodes and the store of a cluster, with the right certificate."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Deletes the directory of a cluster, including files that are owned by users inside its containers."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import threading

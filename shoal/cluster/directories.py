@@ -5,8 +5,6 @@ sockets, or does not outlast a logout, are there several folders. Then each name
 and a new cluster goes to a folder that lasts. If there is none, single runs use /var/tmp.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

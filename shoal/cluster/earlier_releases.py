@@ -3,8 +3,6 @@
 That command deletes a stopped cluster unless it cannot read the record, so the record gets today's format.
 """
 
-from __future__ import annotations
-
 import signal
 from contextlib import suppress
 
@@ -56,6 +54,6 @@ def _load_older_record(name: str) -> Cluster | None:
     directory = cluster_directory_path(name)
     try:
         cluster = load(name) if CLUSTER.is_older((directory / "cluster.json").read_bytes()) else None
-    except (OSError, ClusterError):
+    except OSError, ClusterError:
         return None  # no release can read it
     return cluster if cluster is not None and cluster.directory.resolve() == directory.resolve() else None

@@ -4,8 +4,6 @@ For concurrent requests, call it from threads, as testbed/testbed.py does. docke
 import takes 0.15 s, which would slow down every `shoal status`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

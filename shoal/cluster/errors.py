@@ -1,7 +1,5 @@
 """The errors of clusters."""
 
-from __future__ import annotations
-
 
 class ClusterError(Exception):
     """An error for the user: what is wrong, and what to do."""

@@ -4,8 +4,6 @@ The recent events that the broker retains for each node come first, sorted by ti
 including the starts and stops of nodes. Duplicates are dropped.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time
@@ -35,7 +33,7 @@ SEEN_MAX = 10_000
 
 async def stream_events(
     broker: str, cluster: Cluster | None, *, follow: bool, warn: Callable[[str], None]
-) -> AsyncGenerator[TelemetryEvent, None]:
+) -> AsyncGenerator[TelemetryEvent]:
     """Yield the nodes' recent events from an MQTT broker, sorted by time. Raises ClusterError.
 
     If ``follow`` is true, continue to yield new events as they arrive. If ``cluster`` is None, include the

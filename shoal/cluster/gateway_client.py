@@ -1,7 +1,5 @@
 """Has the record of a cluster on other machines brought up to date, by its gateway (hosts/gateway.py)."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -1,7 +1,5 @@
 """Finds the processes of a running cluster that are down although no fault has asked for it."""
 
-from __future__ import annotations
-
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import etcd_directory, swarm_store_directory
 from shoal.cluster.processes import is_process_alive, is_stopped_by_signal

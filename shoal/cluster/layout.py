@@ -1,7 +1,5 @@
 """Chooses the names, addresses and ports of a new cluster, and checks that they are free."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterable, Mapping

@@ -4,8 +4,6 @@ A cluster lasts until its owner deletes it. Only a temporary cluster, and a new 
 failed, are deleted without being asked for.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Collection, Iterator

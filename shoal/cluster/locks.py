@@ -5,8 +5,6 @@ such a lock, so a helper process that is left over does not keep a dead cluster 
 stops or deletes the cluster holds a lock of flock(2) on its directory.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import struct

@@ -8,8 +8,6 @@ goes to output.log.1. A small separate process does this, because the supervisor
 cluster survives its supervisor.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

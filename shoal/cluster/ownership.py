@@ -1,7 +1,5 @@
 """Gives one command at a time the right to start, stop or delete the cluster of a name."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import time

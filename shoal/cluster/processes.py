@@ -1,7 +1,5 @@
 """Finds, signals and waits for processes on this machine, guarding against PID reuse."""
 
-from __future__ import annotations
-
 import functools
 import os
 import signal

@@ -16,8 +16,6 @@ Each row below shows a path in the cluster's directory and its purpose:
   node-1/             state.db, docker.sock, node.log, output.log
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Literal
 

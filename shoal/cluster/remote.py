@@ -4,8 +4,6 @@ It saves the swarm as a cluster of this machine, with a copy of the client certi
 cluster's gateway keeps that record up to date (hosts/gateway.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Inspects the files of a cluster that does not run, without changing them."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Applies the options of `shoal up` to a cluster that exists, and refuses those that contradict it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from msgspec.structs import asdict, replace

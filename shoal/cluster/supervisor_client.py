@@ -1,7 +1,5 @@
 """Sends commands to the supervisor of a cluster of this machine."""
 
-from __future__ import annotations
-
 import json
 import socket
 from pathlib import Path

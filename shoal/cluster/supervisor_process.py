@@ -1,7 +1,5 @@
 """Starts the supervisor of a cluster from a command, and ends it together with all its processes."""
 
-from __future__ import annotations
-
 import os
 import select
 import shutil

@@ -1,7 +1,5 @@
 """Tells a user who has asked the wrong host for a container where that container is."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Lists the files of an untrusted submission, including the files in its archives, without reading them."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

@@ -4,8 +4,6 @@ A run cannot show this: an old Compose ignores some keys without a word. So the 
 flags that matter for networks and services, with the releases that have introduced them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Adapts submissions that were started before Shoal 0.3.0, which changed the questions of some labs."""
 
-from __future__ import annotations
-
 from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, STUDENT, parse_key_value_lines
 from shoal.course.submissions import StudentWork

@@ -1,7 +1,5 @@
 """Renews the files that Shoal generates in a person's folder, without losing what she has written in them."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import os

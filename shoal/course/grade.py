@@ -1,7 +1,5 @@
 """Decides which checks pass, and how many points a submission gets."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from typing import Literal, NamedTuple

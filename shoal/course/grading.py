@@ -1,7 +1,5 @@
 """Grades one submission. Students and teachers run this same code, so both see the same grade."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Callable, Mapping

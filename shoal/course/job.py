@@ -1,7 +1,5 @@
 """Defines GradingJob: a lab and a submission, with all else that decides its grade."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Defines a lab: what a student gets, and what is checked. See docs/reference/course/lab-format.md."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from typing import Annotated, Literal

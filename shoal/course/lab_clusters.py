@@ -1,7 +1,5 @@
 """Chooses the cluster for a lab that a student starts, so that her work on other labs stays."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shoal.advice.suggestions import suggested_command

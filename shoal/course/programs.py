@@ -1,7 +1,5 @@
 """Tells which programs of a submission can be its answer. Students leave old attempts and binaries behind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What answer.sh has in a simulation and in the guest alike, and a lab's tests too: a shell and docker."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

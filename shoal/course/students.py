@@ -1,7 +1,5 @@
 """Derives each student's seed, names the files of a submission, and parses student.yaml and answers.yaml."""
 
-from __future__ import annotations
-
 import hashlib
 import unicodedata
 

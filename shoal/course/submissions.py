@@ -4,8 +4,6 @@ It looks for the main file, such as answer.sh or main.py, and reads that file's 
 Misspelt file names are corrected, and source files are converted to UTF-8.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress

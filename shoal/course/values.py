@@ -1,7 +1,5 @@
 """Compares students' answers, ignoring different notations of the same address, subnet or name."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import ip_interface
 

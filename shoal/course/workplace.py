@@ -1,7 +1,5 @@
 """A student's working folder for a lab, and the lab's cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Creates the engine that was chosen for a scenario: the simulator or the guest kernel."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.engines.engine import Engine, EngineOptions

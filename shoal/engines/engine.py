@@ -1,7 +1,5 @@
 """Defines the interface of the two engines that play on virtual time: simulator and guest kernel."""
 
-from __future__ import annotations
-
 import itertools
 import shlex
 import time
@@ -144,7 +142,7 @@ class Engine(ABC):
     @abstractmethod
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
-    ) -> Generator[Result, None, None]:
+    ) -> Generator[Result]:
         """Play the scenario once with each seed, in parallel, and yield the results in seed order.
 
         The runs use all local processors, or the remote workers ``machines`` if those are given.

@@ -1,7 +1,5 @@
 """Implements the Engine that plays scenarios in the guest kernel."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Generator, Sequence
 from concurrent.futures import Executor
@@ -102,7 +100,7 @@ class GuestKernelEngine(Engine):
 
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
-    ) -> Generator[Result, None, None]:
+    ) -> Generator[Result]:
         for block in group_seeds_by_variable_values(scenario, seeds):
             yield from self.prepare_experiment(scenario, block[0]).play_seeds(
                 scenario, block, machines, self.on_long_seed

@@ -1,7 +1,5 @@
 """Warns before a scenario plays, if its Python programs would get Shoal's packages."""
 
-from __future__ import annotations
-
 import functools
 import sys
 import warnings

@@ -1,7 +1,5 @@
 """Implements the Engine that plays scenarios in the simulator."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Sequence
 from concurrent.futures import Executor
@@ -45,7 +43,7 @@ class SimulatorEngine(Engine):
 
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
-    ) -> Generator[Result, None, None]:
+    ) -> Generator[Result]:
         return explore(scenario, seeds, machines=machines, board=self.board, on_wait=self.on_long_seed)
 
     def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:

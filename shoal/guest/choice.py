@@ -1,7 +1,5 @@
 """Decides whether the simulator or the guest kernel plays a scenario."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ current date would make each run of a seed different. So Shoal uses the moment a
 the same files and images: every certificate in them had been issued by then.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterable
@@ -32,7 +30,7 @@ def certificate_validity_dates(data: bytes) -> set[int]:
                 certificate = x509.load_pem_x509_certificate(text)
             dates.add(int(certificate.not_valid_before_utc.timestamp()))
             dates.add(int(certificate.not_valid_after_utc.timestamp()) + 1)
-        except (ValueError, x509.InvalidVersion):
+        except ValueError, x509.InvalidVersion:
             continue  # a placeholder or a broken certificate is invalid at any date
     return dates
 

@@ -1,7 +1,5 @@
 """Plays a scenario in the guest kernel with one or many seeds, and checks that failed runs repeat."""
 
-from __future__ import annotations
-
 import json
 import os
 import threading
@@ -312,7 +310,7 @@ class Experiment:
         seeds: Iterable[int],
         machines: Executor | None = None,
         on_wait: Callable[[int], None] | None = None,
-    ) -> Generator[Result, None, None]:
+    ) -> Generator[Result]:
         """Play the scenario with each seed, starting from snapshots, and yield the results in seed order.
 
         One guest runs on each local processor, unless ``machines`` supplies remote workers.

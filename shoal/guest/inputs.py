@@ -8,8 +8,6 @@ one input is new or has changed, the change of the second sum divided by the cha
 hash of that input's name.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -87,7 +85,7 @@ def inputs_changed_since_run(inputs: Sequence[RunInputHash], wanted: ReplayId) -
         before = msgspec.msgpack.decode(
             (_cache_folder(wanted.locator) / LIST).read_bytes(), type=prepared(list[RunInputHash])
         )
-    except (FileNotFoundError, msgspec.DecodeError):  # it was played elsewhere, or by another release
+    except FileNotFoundError, msgspec.DecodeError:  # it was played elsewhere, or by another release
         plain, weighted = (
             now - then for now, then in zip(input_checksums(inputs), wanted.locator, strict=True)
         )

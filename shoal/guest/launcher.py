@@ -6,8 +6,6 @@ kernel. So without a jail, the slower safe mode (ptrace) is used.
 SETTINGS is JSON. If it lists no file descriptors, the launcher only tests whether it can create a jail.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

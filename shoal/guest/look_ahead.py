@@ -3,8 +3,6 @@
 A run is cancelled by ending its guest. That loses the snapshot, which the runs for the cause need.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import CancelledError, ThreadPoolExecutor
@@ -18,7 +16,7 @@ def play_seeds_in_threads(
     seeds: Iterable[int],
     threads: int,
     on_wait: Callable[[int], None] | None = None,
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Yield the seeds' results in order. After a failure, no later seed begins until the caller goes on.
 
     ``play`` gets a seed, and an event that is set when the caller has closed the generator. ``on_wait``
@@ -28,7 +26,7 @@ def play_seeds_in_threads(
     submitted: dict[int, int] = {}  # seeds by their position, since they may come in any order
     unseen_failures: set[int] = set()
 
-    def positions() -> Generator[int, None, None]:
+    def positions() -> Generator[int]:
         for position, seed in enumerate(seeds):
             submitted[position] = seed
             yield position

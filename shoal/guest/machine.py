@@ -1,7 +1,5 @@
 """Boots a guest kernel, exchanges messages with it, and limits its memory use and wall-clock run time."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

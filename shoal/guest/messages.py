@@ -1,7 +1,5 @@
 """Defines the messages between a guest and the Shoal process that started it, sent through /dev/seeded."""
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

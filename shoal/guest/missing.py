@@ -5,8 +5,6 @@ or a `docker exec` failed soon after requesting it (patch/missing.c), or if the 
 resulting error.
 """
 
-from __future__ import annotations
-
 import errno
 import math
 import os

@@ -3,8 +3,6 @@
 Only a jailed kernel may use the fast mode (seccomp). Any other uses the slower safe mode (ptrace).
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

@@ -3,8 +3,6 @@
 These are a Result, with the run's verdict, and a RunRecording of the run's events and container output.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 It also hashes each of them, so that a replay can tell what has changed.
 """
 
-from __future__ import annotations
-
 import json
 import mmap
 import re

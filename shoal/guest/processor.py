@@ -1,7 +1,5 @@
 """Reads the properties of this machine's processor that decide whether a run in the guest can be replayed."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

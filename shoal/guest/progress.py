@@ -1,7 +1,5 @@
 """Shows the progress of slow preparations before a run, such as building the kernel."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Any change to a scenario also changes how threads interleave, which can hide the
 scenario is tried with several seeds.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator, Sequence
 
@@ -68,7 +66,7 @@ class GuestScenarioShrinker(ScenarioShrinker):
     def _shrink_passes(self) -> Sequence[Callable[[Scenario], Scenario]]:
         return self._remove_faults, self._shorten_run
 
-    def _play_candidate(self, scenario: Scenario) -> Generator[Result, None, None]:
+    def _play_candidate(self, scenario: Scenario) -> Generator[Result]:
         return self._experiment.play_seeds(scenario, seeds_likely_to_fail_alike(self.seed))
 
     def _shorten_run(self, scenario: Scenario) -> Scenario:

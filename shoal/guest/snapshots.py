@@ -7,8 +7,6 @@ A guest learns a run's seed only after the snapshot, and a freshly booted guest 
 run has the same result with or without a snapshot.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Iterator

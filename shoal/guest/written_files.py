@@ -3,8 +3,6 @@
 They do not go to the user's folders, because those are the input of each replay.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

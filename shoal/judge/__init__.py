@@ -23,8 +23,6 @@ Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any t
 docs/reference/experiments/histories.md.
 """
 
-from __future__ import annotations
-
 from shoal.judge.by_model.table import judge
 from shoal.judge.history import Call, History, HistoryFull, Operation, Outcome
 from shoal.judge.isolation.levels import Isolation, judge_isolation

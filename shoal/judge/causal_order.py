@@ -15,8 +15,6 @@ a past is a pair of integers with a bit for each version: joining two pasts is a
 never get their turn lie on a cycle, or follow one.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Iterator

@@ -9,8 +9,6 @@ still not linearizable. If the search reaches its limit, the response stays. So 
 larger, but never wrong.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

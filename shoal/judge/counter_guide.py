@@ -1,7 +1,5 @@
 """Tells the heuristic linearization search (witness.py) which counter operations to try next."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import accumulate

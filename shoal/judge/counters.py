@@ -15,8 +15,6 @@ If all adds have the same amount, the scheduling test is exact. Otherwise a hist
 tests and still be wrong, so it passes only if the search (witness.py) finds a linearization.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from bisect import bisect_left, bisect_right

@@ -4,8 +4,6 @@ Keywords, symbols and characters become strings. Vectors, lists and sets become 
 loses its tag. The library edn-format is not used, because it is many times slower and rejects unknown tags.
 """
 
-from __future__ import annotations
-
 import decimal
 import json
 import math

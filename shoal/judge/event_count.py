@@ -1,7 +1,5 @@
 """Counts the events of a history in JSON or EDN by their braces, in a small part of the time of parsing."""
 
-from __future__ import annotations
-
 import re
 
 from shoal.judge import edn

@@ -7,8 +7,6 @@ A custom model gets a generic message that lists the responses. Use
 ``explain_linearizability_violation.register`` for a better one.
 """
 
-from __future__ import annotations
-
 from functools import singledispatch
 
 from shoal.judge.contradiction import LinearizabilityViolation

@@ -8,8 +8,6 @@ An operation has one of three outcomes: ok if a response arrived; failed if it c
 after a rejected request; otherwise unknown. An unanswered write may have taken effect, or may still do so.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

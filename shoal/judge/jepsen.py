@@ -14,8 +14,6 @@ Shoal adds some fields, which other tools ignore:
 - "phase" and "node" are the workload's phase and the server. They are read only if "shoal" is present.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

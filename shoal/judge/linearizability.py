@@ -10,8 +10,6 @@ stopped, or starts again if the paused searches need too much memory. A key pass
 to exist, and fails only if none can exist. A key that reaches a limit is undecided.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace

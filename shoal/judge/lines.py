@@ -12,8 +12,6 @@ crash, the outcome is unknown. Other lines are ignored. Lines are timestamped on
 them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

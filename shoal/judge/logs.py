@@ -4,8 +4,6 @@ As in Maelstrom, a new message may take arbitrarily long to become visible. But 
 message must also have read all earlier ones.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

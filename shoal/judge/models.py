@@ -14,8 +14,6 @@ States must be immutable and hashable: use numbers, strings, tuples and frozense
 ``operation.returned(value)`` is also true for an unanswered operation, which may have had any result.
 """
 
-from __future__ import annotations
-
 import enum
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Sequence

@@ -10,8 +10,6 @@ If the pattern has a group, matches are counted separately for each captured tex
 in a line. The syntax is RE2's, as in Go, so matching takes linear time.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from typing import Any, Literal

@@ -14,8 +14,6 @@ Enqueues and dequeues of equal items are paired in order. If that pairing shows 
 still be valid, so only violations among the unique items count.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Hashable, Sequence

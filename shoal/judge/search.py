@@ -22,8 +22,6 @@ proves that no linearization exists. Both need ``Model.step`` to be a pure funct
 and memory. At a limit it raises SearchLimitExceeded, which says nothing about the history.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import sys

@@ -1,7 +1,5 @@
 """Tells the heuristic linearization search (witness.py) which set operations to try next."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from functools import lru_cache

@@ -15,8 +15,6 @@ Without removes, the first two tests are exact. With removes a history can pass 
 passes only if the search (witness.py) finds a linearization.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Collection, Hashable, Iterator, Sequence

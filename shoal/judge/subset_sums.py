@@ -1,7 +1,5 @@
 """Solves subset sum with bit sets, to find which unanswered adds of a counter explain a value."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import reduce
 from itertools import accumulate

@@ -10,8 +10,6 @@ that every isolation level above "read uncommitted" forbids (Adya, 1999: G1a and
 incompatible orders and lost appends (Kingsbury and Alvaro, 2020). isolation/ adds the cycles.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
@@ -225,7 +223,7 @@ def answer_matches_request(operation: Operation) -> bool:
     """Return whether a response has the same steps as its request, apart from the values read."""
     try:
         answered = [(name, key, None if name == "r" else value) for name, key, value in operation.result]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return answered == [
         (name, key, None if name == "r" else value) for name, key, value in operation.argument

@@ -1,7 +1,5 @@
 """Compares and shows the JSON values of a history."""
 
-from __future__ import annotations
-
 import enum
 from typing import Any
 

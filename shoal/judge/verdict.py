@@ -4,8 +4,6 @@ Judges, scenarios, scripts, Maelstrom runs and labs all produce a Verdict. Exit 
 HTML reports take the result only from that Verdict.
 """
 
-from __future__ import annotations
-
 import enum
 import sys
 import traceback

@@ -13,8 +13,6 @@ A move extends a partial order, only by operations that real time and the model 
 proves the history linearizable. But not all moves are tried, so a failed search proves nothing.
 """
 
-from __future__ import annotations
-
 import contextlib
 import heapq
 import itertools

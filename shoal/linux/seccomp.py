@@ -112,7 +112,7 @@ def build_unusual_argument_filter(calls: Mapping[int, Sequence[int]], usual: Seq
 def _syscall_numbers() -> dict[str, int]:
     if (machine := os.uname().machine) not in _NUMBERS:
         raise OSError(errno.ENOSYS, f"jails for submissions need x86_64 or aarch64, not {machine}")
-    return dict(zip(_NAMES, _NUMBERS[machine]))  # noqa: B905 - Python 3.9 has no strict
+    return dict(zip(_NAMES, _NUMBERS[machine]))
 
 
 def _install_filter(*rules: bytes) -> None:

@@ -1,7 +1,5 @@
 """Says what the processor's architecture rules out."""
 
-from __future__ import annotations
-
 import platform
 
 

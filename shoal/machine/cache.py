@@ -1,7 +1,5 @@
 """Finds Shoal's cache."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.machine import xdg

@@ -1,7 +1,5 @@
 """Raises this process's soft limit of file descriptors. Its children inherit it."""
 
-from __future__ import annotations
-
 import resource
 
 FILES_MAX = 65_536

@@ -1,7 +1,5 @@
 """Writes files so that they survive a power failure of this machine. All functions raise OSError."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -4,8 +4,6 @@ A clone has them next to the package. setup.py puts them inside an installed pac
 the links between the pages work in both. `shoal --help` imports this module, so it avoids the slow pathlib.
 """
 
-from __future__ import annotations
-
 import os
 
 _PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))

@@ -1,7 +1,5 @@
 """Writes files whose names Shoal chooses, without replacing one that a person has written or changed."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Reads from /proc what the machine's processes are doing."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Measures the memory, disk space and cores that this machine has free, within the limits of a container."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -9,8 +9,6 @@ uses virtual time instead. asyncio and subprocess are imported only when needed,
 keeper start without them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import math
@@ -62,7 +60,7 @@ def load() -> float:
     try:
         with open("/proc/loadavg", "rb", buffering=0) as file:
             return int(file.read(128).split()[3].partition(b"/")[0]) / _CORES
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0.0
 
 

@@ -1,7 +1,5 @@
 """Finds the user's folders for caches, state and sockets (XDG Base Directory Specification)."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -11,8 +11,6 @@ two leaves work half done.
 In a systematic search, a schedule takes the place of these random choices (systematic/).
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

@@ -1,7 +1,5 @@
 """A client on the network. It has one request in flight at a time, and ignores late responses."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 

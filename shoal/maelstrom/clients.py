@@ -4,8 +4,6 @@ A client whose request times out is replaced by one with a new name, because the
 flight (as in Jepsen). Each client always talks to the same node.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

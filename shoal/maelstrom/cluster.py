@@ -1,7 +1,5 @@
 """The nodes of a run: starts and initializes them, and restarts them after a crash."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 

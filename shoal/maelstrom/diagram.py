@@ -3,8 +3,6 @@
 It also selects an excerpt that fits on one screen, with the events that led to the first finding.
 """
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Tracks which random faults of a run had an effect on messages or programs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, AsyncIterator, Collection
 from dataclasses import dataclass
 

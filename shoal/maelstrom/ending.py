@@ -6,8 +6,6 @@ another wait and another round of final reads. Each round is judged at once, bec
 restarts could repair the damage that it shows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 

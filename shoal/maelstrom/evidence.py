@@ -7,8 +7,6 @@ messages without repetitions. Within a category, the events closest in time to t
 The choice is a heuristic, so the HTML report also has the other events.
 """
 
-from __future__ import annotations
-
 import bisect
 import math
 import re
@@ -324,7 +322,7 @@ def _poll_reaches_offset(poll: RequestWithResponses, send: RequestWithResponses)
     key, offset = send.request.payload_fields.get("key"), send.responses[0].payload_fields.get("offset")
     try:
         return any(record[0] >= offset for record in poll.responses[0].payload_fields["msgs"][key])
-    except (LookupError, TypeError):  # an error, or a response that came too late to be checked
+    except LookupError, TypeError:  # an error, or a response that came too late to be checked
         return False
 
 

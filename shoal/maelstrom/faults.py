@@ -3,8 +3,6 @@
 Each kind of fault has its own loop: wait, inject, wait, heal.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Writes the `--keep` folder of a Maelstrom run, in the same layout as for a scenario (report/folder.py)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from pathlib import Path

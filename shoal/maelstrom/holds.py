@@ -14,8 +14,6 @@ strategies:
 A broadcast is a type of message that a node has once sent to several destinations at the same instant.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from dataclasses import dataclass, field

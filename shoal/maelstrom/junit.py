@@ -1,7 +1,5 @@
 """Writes Maelstrom runs as JUnit XML."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Sequence
 

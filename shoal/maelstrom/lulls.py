@@ -9,8 +9,6 @@ Idle virtual time costs no CPU, but simulating the nodes' heartbeats does. So a 
 number of timers has been set. Unlike a limit in real time, this keeps the run deterministic.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

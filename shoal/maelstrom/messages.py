@@ -1,7 +1,5 @@
 """Messages of the protocol: one JSON object a line (Maelstrom, doc/protocol.md)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

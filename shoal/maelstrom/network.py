@@ -4,8 +4,6 @@ As in Maelstrom, messages to and from clients have no latency and are never lost
 reachable. Only the adversary (adversary.py) makes exceptions.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Sequence

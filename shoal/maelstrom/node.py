@@ -3,8 +3,6 @@
 After a crash, a node can restart as a new process in the same working directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

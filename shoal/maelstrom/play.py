@@ -1,7 +1,5 @@
 """Plays a run on virtual or real time, with the programs in plain processes, jails or containers."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Callable

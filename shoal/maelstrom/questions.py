@@ -1,7 +1,5 @@
 """Runs the `ask` and `find` steps of a script: sends their requests, and checks the responses."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

@@ -4,8 +4,6 @@ On virtual time, the clock stands still while a program computes or waits for a 
 does not, so a right program can miss a time limit on a slow machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """Detects when a node has told a client that its request failed, but seems to have applied it anyway."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 

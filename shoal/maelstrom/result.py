@@ -1,7 +1,5 @@
 """The result of one run, and its text report."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ Requests and faults go on until the time limit. Then all faults are healed, the 
 the clients make their final reads. ending.py implements the part after the faults.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

@@ -1,7 +1,5 @@
 """Executes steps (steps.py): those of a lab's script, and the random faults from faults.py."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 

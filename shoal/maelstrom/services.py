@@ -1,7 +1,5 @@
 """The services that nodes can call: lin-kv, seq-kv, lww-kv and lin-tso (Maelstrom, doc/services.md)."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable, Hashable, Mapping

@@ -1,7 +1,5 @@
 """The settings of a run. Their names follow Maelstrom's options."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from shoal.maelstrom.network import Latency

@@ -5,8 +5,6 @@ original run. A lab's scripted steps are never removed, because the remaining st
 program.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -101,7 +99,7 @@ class _FailingRunShrinker(BaseShrinker[Settings, RecordedRun]):
     ) -> Settings:
         return next(filter(self._still_fails, candidates(settings, self._failure)), settings)
 
-    def _play_candidate(self, candidate: Settings) -> Generator[RecordedRun, None, None]:
+    def _play_candidate(self, candidate: Settings) -> Generator[RecordedRun]:
         so_far = _describe_run_size(self.settings, self.best.result)
         for seed in dict.fromkeys((self.best.result.seed, *self._seeds)):
             self._progress(f"shrinking: run {self.runs + 1} of at most {RUNS_MAX}; so far {so_far}")

@@ -3,8 +3,6 @@
 Faults have the same names as in scenario files. Without `nodes`, a step applies to all running nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """Records the messages of a run and the nodes' stderr, for its diagram (diagram.py) and for `--keep`."""
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Masks the known secrets in the content of a file, also inside ZIP and gzip archives."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import lzma

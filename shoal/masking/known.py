@@ -4,8 +4,6 @@ Whoever reads the user's variables adds them to ``known_secrets``, and whoever w
 it. The table belongs to the process, as the environment and the terminal do.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

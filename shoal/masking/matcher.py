@@ -5,8 +5,6 @@ miss the start of a long token. The matcher indexes each secret in blocks of BLO
 twice that length contains a whole block, from which the match is extended in both directions.
 """
 
-from __future__ import annotations
-
 import base64
 import html
 import json

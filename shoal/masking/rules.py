@@ -1,7 +1,5 @@
 """Decides which variables hold secrets, and which parts of their values are secret."""
 
-from __future__ import annotations
-
 import enum
 import os
 import re

@@ -5,8 +5,6 @@ words that are common both in variables and in logs. A password on that list is 
 as a password, so add a word only if reports contain it.
 """
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

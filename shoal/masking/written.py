@@ -1,7 +1,5 @@
 """Finds the secrets that are written into a text, such as a command, a configuration file or a message."""
 
-from __future__ import annotations
-
 import os
 import re
 

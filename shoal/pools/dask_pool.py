@@ -3,8 +3,6 @@
 Dask sends pickles: anyone who can reach its scheduler can run code on all its workers, and on this machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager

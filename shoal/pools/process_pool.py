@@ -4,8 +4,6 @@ Each worker and its child processes are pinned to one CPU. A simulation and the 
 never run at the same time, so spreading them over CPUs would only add cache misses.
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os
@@ -52,7 +50,7 @@ def play_seeds(
     seeds: Iterable[int],
     processes: int = 0,
     on_wait: Callable[[int], None] | None = None,
-) -> Generator[Outcome, None, None]:
+) -> Generator[Outcome]:
     """Call ``play(seed)`` for each seed in parallel worker processes, and yield the results.
 
     Results come in the order of ``seeds``, so the first failure is always the same. ``play`` must be

@@ -1,7 +1,5 @@
 """Lets the threads and processes that play seeds show how far each seed has come."""
 
-from __future__ import annotations
-
 import os
 import struct
 from dataclasses import dataclass

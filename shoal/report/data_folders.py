@@ -1,7 +1,5 @@
 """Saves the data folders that a damaging crash has left, in the folder of `--keep`."""
 
-from __future__ import annotations
-
 import io
 import zipfile
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Finds the first difference between two runs with the same seed, to help diagnose nondeterminism."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import zip_longest
 

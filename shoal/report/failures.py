@@ -1,7 +1,5 @@
 """Describes the failures that follow the first finding of a scenario, and those that are accepted."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Saves the verdict, history and logs of one run in the folder that the user named with `--keep`."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes results as JUnit XML, which Jenkins, GitLab and other test dashboards read."""
 
-from __future__ import annotations
-
 import re
 import xml.etree.ElementTree as ElementTree
 from collections import Counter

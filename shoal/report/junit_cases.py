@@ -1,7 +1,5 @@
 """Parses the JUnit XML of a test runner."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

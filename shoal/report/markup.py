@@ -3,8 +3,6 @@
 tag("p", "a < b", cls="note")  ->  <p class="note">a &lt; b</p>
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from html import escape
 from pathlib import Path

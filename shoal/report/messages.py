@@ -6,8 +6,6 @@ seconds  n1          n2          n3
  1.2051  *           |           |       prints: leader of term 1
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace

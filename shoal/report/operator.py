@@ -1,7 +1,5 @@
 """Tells an operator in a sentence what has happened to a store, and which setting would prevent a loss."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter

@@ -5,8 +5,6 @@ and until all containers are reachable. The table shows the minimum, median, 90t
 each, and the number of seeds that never recovered.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

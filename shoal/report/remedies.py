@@ -4,8 +4,6 @@ The rules read the settings that the servers have shown. The sources are in
 docs/reference/experiments/clients.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Literal, TypeAlias
 

@@ -1,7 +1,5 @@
 """Builds the data for a run's HTML report: its summary, plots and timeline. web/page/run.js renders it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Counts how many runs passed, failed or were undecided when a test is run with many seeds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import Generic, Protocol, TypeVar

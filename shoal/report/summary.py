@@ -1,7 +1,5 @@
 """Describes the result of a run in lines of text."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ web/page/system.js renders the data. Times are in seconds since the start of the
 plots include every operation in the run's result, without sampling.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """Formats request counts, error rates and latencies as a table, for the terminal and the HTML report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

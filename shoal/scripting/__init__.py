@@ -5,8 +5,6 @@ in a simulation or on a live cluster. Each call blocks until it is done. In a si
 during a call.
 """
 
-from __future__ import annotations
-
 from shoal.judge.verdict import Undecided
 from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.container import Container

@@ -1,7 +1,5 @@
 """The Container class for scripts and tests. Its methods are named after docker commands and faults."""
 
-from __future__ import annotations
-
 import shlex
 from functools import partial
 from typing import Any

@@ -4,8 +4,6 @@ Python has no API for this. An atexit handler can neither read nor set the exit 
 the other handlers and lose the buffers of open files.
 """
 
-from __future__ import annotations
-
 import atexit
 import ctypes
 import os

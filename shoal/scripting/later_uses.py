@@ -4,8 +4,6 @@ A variable outlives its block, so a reference alone does not show that. The answ
 the block's function: a variable counts if it is read again before it is overwritten.
 """
 
-from __future__ import annotations
-
 import dis
 import inspect
 import itertools

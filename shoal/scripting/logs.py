@@ -1,7 +1,5 @@
 """Gives scripts the output of containers as timestamped lines."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import NamedTuple

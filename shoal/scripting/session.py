@@ -1,7 +1,5 @@
 """Executes a Python script's calls to Swarm and Container as scenario steps, blocking until each is done."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

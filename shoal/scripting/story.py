@@ -7,8 +7,6 @@ Each row below shows a time, a source (the script or a container), and the actio
 2.310 s  test  docker restart n1
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The Swarm class for scripts and tests: networks, containers, time and faults, as blocking calls."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence

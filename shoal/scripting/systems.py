@@ -1,7 +1,5 @@
 """The calls of a Swarm that test a whole system: Compose projects, watches, roles, traffic and rules."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

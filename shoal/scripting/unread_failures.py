@@ -4,8 +4,6 @@ A result can be read after its swarm has ended. So the pytest plugin reports wha
 test, and the rest sets the exit code of the process.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 

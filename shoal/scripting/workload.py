@@ -1,7 +1,5 @@
 """The Workload class for scripts and tests."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import weakref

@@ -1,7 +1,5 @@
 """The entry points for scripts: ``simulated``, ``live``, and ``play`` for scenario files."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterator, Mapping

@@ -11,8 +11,6 @@ not come in several runs without faults. Otherwise no fault is named. Each run l
 which the harm was first seen, because a program can also fail from age alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A server that refuses to start after one crash point would otherwise hide all la
 never be judged. The detour depends only on the seed and the accepted ids, so a replay takes it too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

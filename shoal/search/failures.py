@@ -3,8 +3,6 @@
 A search uses this to group its failed runs, and a shrinker to check that a smaller case shows the same bug.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from shoal.judge.verdict import Finding

@@ -1,7 +1,5 @@
 """Tests whether a failure needs a power failure just after the very first start."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Defines the protocol for run results in a search, and confirms that a failed run repeats."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Protocol, TypeVar, cast
 

@@ -4,8 +4,6 @@ The caller supplies a generator that plays the runs, and which may choose each r
 The search closes that generator when it stops.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Generator, Iterator
@@ -92,7 +90,7 @@ class SeedSearch(Generic[RunT]):
         self._undecided_seeds: list[int] = []
         self._faults = self._faults_on_working = 0
 
-    def yield_runs_until_limit(self, runs: Generator[RunT, None, None]) -> Generator[RunT, None, None]:
+    def yield_runs_until_limit(self, runs: Generator[RunT]) -> Generator[RunT]:
         """Yield the results from ``runs`` and count them, until time is up or enough failures are found."""
         began = self._clock()
         with closing(runs):

@@ -24,8 +24,6 @@ Runs are the main cost, so a rejected candidate is remembered, and is not played
 reshuffles the schedule, as in the guest kernel, a candidate gets several runs, and one failure is enough.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Sequence
@@ -59,7 +57,7 @@ class BaseShrinker(ABC, Generic[Case, Outcome]):
         """
 
     @abstractmethod
-    def _play_candidate(self, candidate: Case) -> Generator[Outcome, None, None]:
+    def _play_candidate(self, candidate: Case) -> Generator[Outcome]:
         """Play a simplified test case one or more times, and yield the outcome of each run."""
 
     @abstractmethod

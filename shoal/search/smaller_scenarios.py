@@ -8,8 +8,6 @@ example, removing a write would make a later read fail in any program. Only if o
 is violated may any part be removed, since those must hold in every scenario.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Sends Engine API requests to simulated nodes, which may be frozen or killed during a request."""
 
-from __future__ import annotations
-
 import asyncio
 import traceback
 from collections.abc import Callable, Coroutine

@@ -1,7 +1,5 @@
 """Injects crash points and power failures into the data folders of a simulated container."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Records the telemetry events of all nodes of a simulated world, in the order of time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

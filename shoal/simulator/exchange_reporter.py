@@ -4,8 +4,6 @@ The classes here wrap the node's store and control clients. They sit between the
 so a report shows what the node sees, including the errors that faults cause.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -129,7 +127,7 @@ class TracingControlClient:
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Request a log from the node at ``address``, and return the log as a stream of chunks.
 
         The request is added to the simulation's trace of requests between nodes. The chunks are not traced.

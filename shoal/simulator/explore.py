@@ -1,7 +1,5 @@
 """Plays a scenario with many seeds."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Generator, Iterable, Mapping
 from concurrent.futures import Executor
@@ -30,7 +28,7 @@ def explore(
     machines: Executor | None = None,
     board: SeedProgressBoard | None = None,
     on_wait: Callable[[int], None] | None = None,
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Play the scenario with each seed in parallel, and yield the results in seed order.
 
     To keep the results small, the fields ``story`` and ``samples`` are left empty for runs that passed.

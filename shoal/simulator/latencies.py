@@ -4,8 +4,6 @@ With seed 0, latencies are fixed, and the steps of a scenario happen exactly at 
 other seed draws its own latencies. That reorders nearly simultaneous events, which exposes races.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from dataclasses import dataclass

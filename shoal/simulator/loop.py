@@ -12,8 +12,6 @@ It runs ordinary asyncio code that does no real I/O. There are two similar packa
 idle iterations for each step, and blocks in real time when nothing is left to do. async-solipsism is GPL.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import math

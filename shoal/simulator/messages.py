@@ -3,8 +3,6 @@
 A frame arrives with the same bytes as it was sent, so its bytes identify which message has arrived.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

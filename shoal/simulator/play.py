@@ -1,7 +1,5 @@
 """Plays a scenario in a simulated world."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

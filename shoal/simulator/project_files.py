@@ -1,7 +1,5 @@
 """Finds out whether a machine's copy of a program's folder differs from the user's."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import os

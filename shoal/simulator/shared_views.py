@@ -5,8 +5,6 @@ old view reuse that copy when they receive the batch. A shared view is never mod
 behind keeps seeing its old revision.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from dataclasses import dataclass
 

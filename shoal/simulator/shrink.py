@@ -1,7 +1,5 @@
 """Shrinks a scenario that fails in the simulator. Every candidate is played with the same seed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Generator
 
@@ -20,7 +18,7 @@ class SimulatorShrinker(ScenarioShrinker):
     To save time, each trial run stops shortly after the time at which the failure last occurred.
     """
 
-    def _play_candidate(self, candidate: Scenario) -> Generator[Result, None, None]:
+    def _play_candidate(self, candidate: Scenario) -> Generator[Result]:
         is_judged_last = self._failure.kind in AT_THE_END or any(spec.model for spec in candidate.traffic)
         yield play(
             candidate, self.seed, until=math.inf if is_judged_last else self._failure.at + MARGIN_S

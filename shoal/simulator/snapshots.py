@@ -4,8 +4,6 @@ Snapshots are frequent, and a swarm can have hundreds of nodes. So a snapshot re
 objects for the store records and forwarding tables that have not changed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache

@@ -7,8 +7,6 @@ cheaper than waking a thousand nodes for each change. A node still sees its own 
 has confirmed them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

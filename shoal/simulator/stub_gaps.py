@@ -3,8 +3,6 @@
 The verdict of such a run is undecided.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 `docker swarm init` creates a new store, which outlives the node that has created it.
 """
 
-from __future__ import annotations
-
 import base64
 import random
 from collections.abc import Callable

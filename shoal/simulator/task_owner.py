@@ -4,8 +4,6 @@ The event loop holds back the callbacks of a frozen node until the node continue
 SIGSTOP: at any point, and without cooperation from the node's code.
 """
 
-from __future__ import annotations
-
 from contextvars import Context, ContextVar, copy_context
 
 

@@ -1,7 +1,5 @@
 """Adapts a simulated world to the Testbed interface of scenarios (shoal/scenario/worlds/testbed.py)."""
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence

@@ -8,8 +8,6 @@ Each datagram gets a random latency, so datagrams can be reordered. The exceptio
 jitter is active, because that fault promises to keep packets in order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random
@@ -320,7 +318,7 @@ class SimulatedControlRpcTransport:
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         node = await self._transport.connect_to_node(_strip_port(address), timeout_s)
         assert node.answers is not None
         pieces = node.context.run(node.answers.on_log_request, sender, wanted)

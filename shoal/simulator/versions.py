@@ -1,7 +1,5 @@
 """Lists the versions of Python and of the programs' packages, since a seed's run depends on them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.machine import timeouts

@@ -4,8 +4,6 @@ Each node runs the same Agent code as in a live cluster. Only its dependencies a
 network, the clock and the store. The same seed gives the same events in the same order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

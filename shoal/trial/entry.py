@@ -1,7 +1,5 @@
 """The entry of this package. Commands and scripts import nothing else from it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Defines what `shoal try` has learned: its findings, and how each kind of call behaves under faults."""
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias
 
 import msgspec

@@ -3,8 +3,6 @@
 JSON, saved scenarios and the names of JUnit cases keep the released labels, because programs compare them.
 """
 
-from __future__ import annotations
-
 import re
 
 DISPLAYED = {

@@ -3,8 +3,6 @@
 Many test runners empty their folder of results when they start, and the tests run again after each failure.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

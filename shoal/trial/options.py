@@ -1,7 +1,5 @@
 """Defines the options of `shoal try`, and the receiver of its progress."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Literal, Protocol, TypeAlias

@@ -1,7 +1,5 @@
 """Defines the record of an experiment: what Shoal has done and seen. Times are on the stage's clock."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias, TypeVar

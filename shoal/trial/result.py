@@ -1,7 +1,5 @@
 """Defines the result of `shoal try`: findings, call graph, and a row for each experiment."""
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias
 
 import msgspec

@@ -1,7 +1,5 @@
 """Runs `shoal try`: it measures the baseline, plans the experiments, and starts the copies that make them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack

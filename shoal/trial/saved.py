@@ -1,7 +1,5 @@
 """Turns a finding into a scenario, and the repetition of its experiments into that scenario's outcome."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Makes experiments on one copy of the project, has their records judged, and publishes the results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shoal.trial.judge.conclusions import Judgement

@@ -1,7 +1,5 @@
 """Hashes Shoal's source code, to distinguish copies that have the same version number."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import os

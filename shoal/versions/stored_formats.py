@@ -7,8 +7,6 @@ Increment a version when an older Shoal would misread the data, or lose part of 
 still be able to read all older versions, which tests/promises checks.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 
@@ -76,14 +74,14 @@ class VersionedFormat:
         """Return whether a JSON document is well-formed, and has an earlier version of this format."""
         try:
             return _version_decoder.decode(document).format_version in range(FIRST, self.version)
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return False
 
     def check_json_version(self, document: bytes, subject: object) -> bytes:
         """Check the format version of a JSON document, and return the document. Raises UnknownFormat."""
         try:
             found = _version_decoder.decode(document).format_version
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return document  # malformed; the caller's decoder reports the error
         self.require_readable_version(found, subject)
         return document

@@ -1,7 +1,5 @@
 """python -m shoal.web CLUSTER: serves the page of `shoal up` on the listening socket passed as stdin."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

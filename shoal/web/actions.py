@@ -1,7 +1,5 @@
 """Runs a `shoal` command when the user clicks a button on the live page, exactly as the page displays it."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -3,8 +3,6 @@
 After `shoal up`, only a tiny process waits on the port. It execs the server when the first browser connects.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

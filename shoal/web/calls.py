@@ -1,7 +1,5 @@
 """Works out from captured TCP segments which containers connect to each other, for the live page."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 
 from shoal.node.wire import tcp

@@ -1,7 +1,5 @@
 """Polls the nodes of a cluster over gRPC for the page. Injected faults do not apply to these calls."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -185,7 +183,7 @@ class ClusterPoller:
             overview, faults, now = await client.fetch_overview(
                 self._recorder.counting_request(self._count_s)
             )
-        except (NodeUnreachable, NodeError):
+        except NodeUnreachable, NodeError:
             return "silent"
         if self.cluster.is_simulated:
             self._sync_to_virtual_time(entry.config.name, now)

@@ -1,7 +1,5 @@
 """Describes a connection for the page: its ends by name, its fate, and the headers at each step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache

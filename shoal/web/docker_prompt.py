@@ -3,8 +3,6 @@
 It opens a shell in CONTAINER. If CONTAINER is empty, it shows a prompt that accepts only docker commands.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

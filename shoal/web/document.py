@@ -3,8 +3,6 @@
 For the report of a run, the file also embeds the recorded events, so that it works without a server.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import hashlib

@@ -3,8 +3,6 @@
 Following calls takes all containers off the fast path, so it happens only while a page asks for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

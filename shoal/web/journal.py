@@ -23,8 +23,6 @@
 A keyed record stays in effect until the next one with the same kind and key. A null value deletes it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Iterable

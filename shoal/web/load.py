@@ -4,8 +4,6 @@ Nodes are polled at different moments. So what a total has gained is spread even
 last reading, and a sample is recorded once every node has been read after its end.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field

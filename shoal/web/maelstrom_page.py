@@ -1,7 +1,5 @@
 """Builds the HTML report of a Maelstrom run, with a sequence diagram and a playback of its messages."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Converts polled node states into the events that the live page shows, for live and simulated clusters."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any, Literal

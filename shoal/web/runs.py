@@ -1,7 +1,5 @@
 """Records the host states, faults and packets of a scenario run, for playback in the browser."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import dataclasses

@@ -7,8 +7,6 @@ The cookie alone is not trusted, because a browser sends it to every port of 127
 container publishes. The page keeps the token in its tab's storage, which pages on other ports cannot read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hmac
@@ -158,7 +156,7 @@ class LivePageServer:
                 await serve_terminal(opened, host, request.query.get("container", ""))
         except ClusterError as error:
             await opened.send_bytes(str(error).encode())
-        except (ConnectionError, msgspec.DecodeError):
+        except ConnectionError, msgspec.DecodeError:
             pass  # the client has disconnected, or sent an invalid message
         except Exception as error:  # noqa: BLE001 - aiohttp's own log is off
             asyncio.get_running_loop().call_exception_handler(

@@ -1,7 +1,5 @@
 """The two data sources that the live page can show: a running cluster, or a finished simulation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor

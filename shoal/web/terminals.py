@@ -3,8 +3,6 @@
 Binary WebSocket messages carry keystrokes and output. A text message sets the size: "[ROWS, COLUMNS]".
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

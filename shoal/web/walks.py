@@ -1,7 +1,5 @@
 """Records the packets and connections in the captures of all nodes, for the page."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -1,7 +1,5 @@
 """Lists the pages of the manual, and cuts a page into its sections."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

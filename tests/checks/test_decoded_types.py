@@ -1,7 +1,5 @@
 """Every type reaches msgspec through shoal/decoding.py, without which two threads can crash a process."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

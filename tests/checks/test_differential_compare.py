@@ -1,7 +1,5 @@
 """Differences are found, a meant one is let pass for its own command alone, and one that is gone is told."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.differential import script as scripts

@@ -1,7 +1,5 @@
 """What chance and time decide is replaced, and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.differential.normalise import MARKS, has_unknown_id, normalise

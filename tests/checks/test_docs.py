@@ -1,7 +1,5 @@
 """What the pages say can be typed and followed."""
 
-from __future__ import annotations
-
 import json
 import re
 import runpy

@@ -1,7 +1,5 @@
 """Every documented way to run etcd compacts its history. Otherwise it fills up and refuses changes."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`make check` compares node/rpc with proto/. The comparison finds every way to differ."""
 
-from __future__ import annotations
-
 import importlib.util
 from pathlib import Path
 

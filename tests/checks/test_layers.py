@@ -4,8 +4,6 @@ Both are shown to bite: the contracts on a copy of the house that has no content
 each of them, the bans on a sample that uses everything that is banned.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import re

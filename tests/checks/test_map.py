@@ -1,7 +1,5 @@
 """ARCHITECTURE.md is the map of the code: it is short, complete and true."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every way to install Shoal gives the same files, whatever became of the links and the line ends."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """The parts of `make explore PROJECTS=...` that need no packages."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

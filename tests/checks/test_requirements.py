@@ -1,7 +1,5 @@
 """Shoal's requirements leave a project's packages alone, and oldest.lock has what they allow."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterator

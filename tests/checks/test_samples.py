@@ -1,7 +1,5 @@
 """Every sample output and picture of the manual is as `make samples` has written it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """The rules of a test session hold: each is shown on a small session that breaks it."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """requirements/setup.sh says how far it is, and knows when .venv is stale. Python and pip are mocks."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

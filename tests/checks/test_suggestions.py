@@ -1,7 +1,5 @@
 """All commands that Shoal suggests come from one place, and name their cluster."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The pages for contributors cover all code, tests and tools, and CI names only tests that exist."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

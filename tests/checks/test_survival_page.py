@@ -1,7 +1,5 @@
 """Every line of the table in docs/reference/cluster/what-is-real.md names its test in a comment."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`make demo` and `make test` help with missing system packages. Shoal, pytest and apt are mocks."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Files stay short enough to read in one go, and name no path of one machine. Ruff has no rule for either."""
 
-from __future__ import annotations
-
 import ast
 import fnmatch
 import re

@@ -3,8 +3,6 @@
 This finds the constants that reach a waiting call or a deadline of the standard library directly.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The yardstick of `shoal try` counts a bug only if a finding tells it from its repair."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """The contract that every fault of containers' traffic gets by itself: a large upload passes through it."""
 
-from __future__ import annotations
-
 import json
 import math
 

@@ -1,7 +1,5 @@
 """The contracts of the faults that hit single calls. test_faults.py checks them in both worlds."""
 
-from __future__ import annotations
-
 from tests.contract.fault_bench import Bench
 
 COUNTING_SERVER = """

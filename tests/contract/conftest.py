@@ -1,7 +1,5 @@
 """The store under test: every test that asks for a bench runs on all kinds."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

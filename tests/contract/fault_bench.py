@@ -1,7 +1,5 @@
 """Two containers that measure what a fault does to their datagrams, in either world."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What every ControlRpcTransport promises: gRPC between processes, and calls on the simulated transport."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket
@@ -50,12 +48,12 @@ class Answers:
             raise self.refusal
         return suspects[1:]
 
-    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         if self.refusal is not None:
             raise self.refusal
         return self._log(sender, wanted)
 
-    async def _log(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
+    async def _log(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         yield sender.encode()
         yield wanted
         await self.goes_on.wait()

@@ -1,7 +1,5 @@
 """Every kind of fault is complete, and does what its class declares. A new kind needs no line here."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Generated network faults agree with their model on each data path. `make explore FAULTS=300` plays more."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import count
 

@@ -4,8 +4,6 @@ Counts are compared exactly with those of the nodes, rates within five standard 
 only makes things later, so times have tight lower bounds, and upper bounds only for the quickest packet.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator

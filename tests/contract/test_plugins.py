@@ -1,7 +1,5 @@
 """What every Plugins promises: programs behind sockets, and handlers in a simulated world."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """What every Store promises about keys, transactions and leases: memory, SQLite, and a real etcd."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """What every Store promises to those who watch: memory, SQLite, and a real etcd."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing

@@ -1,7 +1,5 @@
 """What every Telemetry promises: telling costs nothing, never fails, and is heard in order."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import shlex

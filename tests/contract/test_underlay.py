@@ -1,7 +1,5 @@
 """What every Underlay promises: UDP sockets, and the simulated transport."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

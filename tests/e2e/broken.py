@@ -1,7 +1,5 @@
 """A cluster that a test may break, and what its users then see."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Changes a host at random through its Engine API, and remembers what the host has confirmed."""
 
-from __future__ import annotations
-
 import base64
 import io
 import random
@@ -49,7 +47,7 @@ class BusyUser:
         try:
             while True:
                 self._change()
-        except (EngineApiError, OSError):
+        except EngineApiError, OSError:
             if not is_ending.is_set():
                 raise
 

@@ -1,7 +1,5 @@
 """A real cluster for end-to-end tests: etcd, three agents as processes, and the docker CLI beside them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable, Iterator

@@ -2,8 +2,6 @@
 and conda-forge's for MongoDB.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A socket between the docker command and a node, which overhears the statuses of the answers."""
 
-from __future__ import annotations
-
 import re
 import select
 import socket

@@ -1,7 +1,5 @@
 """A cluster in which the shell and a container on node-3 call the published ports of node-1."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -4,8 +4,6 @@ namespace 10.0.0.1     namespace 10.0.0.2     ...
     '------ veth pairs ----+--- bridge in a namespace of its own
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import subprocess

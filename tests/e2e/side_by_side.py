@@ -3,8 +3,6 @@
 the first test asks --> all that this run has chosen begin, in their order --> each test awaits its own
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """What another user of the machine, or a web page in its browser, gets from a cluster: nothing."""
 
-from __future__ import annotations
-
 import http.client
 import stat
 import subprocess
@@ -62,7 +60,7 @@ def said(address: str, port: int, method: str, path: str) -> int:
     try:
         connection.request(method, path, headers={"X-Etcd-Cluster-Id": "1"})
         return connection.getresponse().status
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return 0
     finally:
         connection.close()

@@ -1,7 +1,5 @@
 """What commands say on an imitated ARM machine, and on one that is too slow."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Bulk TCP between two machines: joined on arrival, intact under faults, and lost packet by packet."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

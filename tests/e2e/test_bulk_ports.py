@@ -1,7 +1,5 @@
 """Large transfers through published ports and a service's address: intact, in super-frames, under faults."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The log of calls and the faults of calls, with real programs on two hosts."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

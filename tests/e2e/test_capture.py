@@ -1,7 +1,5 @@
 """What really goes over the wire between two nodes, read by tshark and by scapy."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from pathlib import Path

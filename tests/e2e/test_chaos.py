@@ -1,7 +1,5 @@
 """Every fault of `shoal chaos` on a real cluster: what it says, what is listed, what a container sees."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

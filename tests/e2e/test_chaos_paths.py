@@ -1,7 +1,5 @@
 """`shoal chaos` between real containers holds on every path. tests/node/chaos/test_paths.py has them all."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 Lines about services (11, 12, 14) are in test_service_checklist.py; 15 is tests/e2e/test_macvlan.py.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The real Compose brings an application of three services up on a simulated host, and takes it down."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """What real containers see of their network in the kernel: ::1, sysctls, and the host's bridges."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

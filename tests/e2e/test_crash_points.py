@@ -1,7 +1,5 @@
 """Kills and power failures at the disk calls of real programs."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The demo sends nothing out. It runs in a network namespace whose default route leads to a packet socket."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

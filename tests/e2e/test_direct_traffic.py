@@ -1,7 +1,5 @@
 """Traffic between real containers at the speed of the kernel, until somebody looks on or breaks it."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """The data folders of real programs: power failures, and slow, full and failing disks."""
 
-from __future__ import annotations
-
 import asyncio
 import glob
 import os

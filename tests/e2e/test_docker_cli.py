@@ -1,7 +1,5 @@
 """The ordinary docker CLI against three real nodes: what a user sees."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

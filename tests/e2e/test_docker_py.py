@@ -1,7 +1,5 @@
 """docker-py, the second client, against a real node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import docker

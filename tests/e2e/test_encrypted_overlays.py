@@ -1,7 +1,5 @@
 """An encrypted overlay between real containers: transfers, a firewall, and a capture that tshark decrypts."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

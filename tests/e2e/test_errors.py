@@ -1,7 +1,5 @@
 """The table of Docker's error texts, through the real docker command and over plain HTTP."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A full disk and an updated checkout cost one sentence, and no node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The kernel carries published ports and the routing mesh, and connections survive each change of path."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

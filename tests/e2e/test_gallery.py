@@ -4,8 +4,6 @@ Each is played live, and some also in the guest kernel, where a failure costs mi
 SHOAL_GALLERY_RUNS=1 plays each form in both engines, and a higher number plays it with that many seeds.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What a container gets when it mounts the socket and files of its host."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The host's network is one for all who use it: programs there share ports, and two hosts do not."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from urllib.request import urlopen

@@ -1,7 +1,5 @@
 """A real container with `--network host` and NET_ADMIN changes its host, as on Docker."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a container can and cannot get of the machine through its host's socket."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

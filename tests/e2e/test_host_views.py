@@ -1,7 +1,5 @@
 """tcpdump, iptables, conntrack and bridge show a host as on Docker, and what they show is in force."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from pathlib import Path

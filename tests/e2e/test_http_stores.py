@@ -1,7 +1,5 @@
 """The ready client of HTTP tells a course's right stores from its wrong ones, and names the replicas."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

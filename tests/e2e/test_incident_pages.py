@@ -1,7 +1,5 @@
 """The commands of an incident's page, typed as they stand on a real cluster: each page on one of its own."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import Future

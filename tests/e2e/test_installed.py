@@ -3,8 +3,6 @@
 Students of distributed systems call their file node.py. It must not matter to Shoal, nor Shoal to it.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

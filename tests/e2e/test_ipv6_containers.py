@@ -1,7 +1,5 @@
 """Real containers on a bridge with IPv6: the kernel's view, names, and ports from near and far."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from urllib.request import ProxyHandler, build_opener

@@ -1,7 +1,5 @@
 """ipvlan networks as a user meets them: real programs, and the tools that show their packets."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

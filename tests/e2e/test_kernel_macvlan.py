@@ -4,8 +4,6 @@
 one, two (macvlan) -- eth0 ============== port of a bridge, which sends back what it must or not
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import secrets

@@ -3,8 +3,6 @@
 kernel: vx0 10.0.1.200 -- vxlan id 4097 -- veth 10.231.0.2 ==== 10.231.0.1 -- a node's underlay -- container
 """
 
-from __future__ import annotations
-
 import array
 import asyncio
 import contextlib

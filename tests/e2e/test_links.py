@@ -1,7 +1,5 @@
 """Real programs on the links between sites. A busy machine only adds time, so most bounds are one-sided."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Who has talked, or has tried to talk, to whom among real programs."""
 
-from __future__ import annotations
-
 import pytest
 
 import shoal

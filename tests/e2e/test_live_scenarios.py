@@ -4,8 +4,6 @@ What the simulated world makes of them is in tests/shoal/scenario/test_examples.
 tests/shoal/scenario/incidents.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

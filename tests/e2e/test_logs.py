@@ -1,7 +1,5 @@
 """`shoal logs`: what the nodes of a real cluster say of themselves, and how much of it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Real losses: etcd killed and back, a node killed and back, and nothing leaked in the end."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """What a machine denies containers is said each time, and is never the failure of the user's program."""
 
-from __future__ import annotations
-
 import json
 import os
 

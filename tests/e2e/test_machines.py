@@ -6,8 +6,6 @@ etcd, node-1           node-2                 node-3
     '------ veth pairs ----+--- bridge (switch) --'
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import sys

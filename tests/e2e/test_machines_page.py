@@ -1,7 +1,5 @@
 """docs/reference/cluster/machines.md, command by command, on two machines that have the page's addresses."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """macvlan networks as a user meets them, and the VLAN tag as tshark and scapy read it on the wire."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """shoal maelstrom test --in-containers: the same programs talk through real packets."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Users and faults at once leave a swarm whole: a short round of what `make nemesis` does for minutes."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.defects.defects import DEFECTS

@@ -1,7 +1,5 @@
 """An ordinary user's folders: those that a container has closed, and her own with `--user "$(id -u)"`."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.node.images.making import busybox

@@ -1,7 +1,5 @@
 """Jails and the fast path work on imitations of other machines, or the run is refused."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Debian 11 has the crun and the Node.js of Ubuntu 22.04. The packages are downloaded, not installed.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What a user sees of a whole cluster: `shoal status`, `shoal ps`, the end of all logs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

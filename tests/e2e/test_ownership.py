@@ -1,7 +1,5 @@
 """No Shoal deletes what another one uses, also if it cannot see that one's processes."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

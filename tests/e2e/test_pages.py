@@ -4,8 +4,6 @@ For root, each has a terminal in a network namespace of its own, where all addre
 user tries only the first steps. Scenarios are played with fewer seeds than it says: each takes a second.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

@@ -1,7 +1,5 @@
 """Scenarios in both worlds, and what `shoal play` leaves of a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

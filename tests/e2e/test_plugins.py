@@ -1,7 +1,5 @@
 """The example plugin as a program of its own, and the docker command on two hosts."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

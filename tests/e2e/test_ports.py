@@ -1,7 +1,5 @@
 """Published ports as a user meets them: the docker command here, this machine's own programs there."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

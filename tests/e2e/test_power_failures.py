@@ -1,7 +1,5 @@
 """No check of durability passes after a power failure that could lose nothing."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The tests of a user run on a live cluster, too: pytest --shoal-live."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ The long form has 200 kills: at work, during a shutdown, during `shoal stop`, an
 The kernel's cache survives a kill, so `make stock` tests a power failure.
 """
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

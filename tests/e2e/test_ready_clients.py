@@ -1,7 +1,5 @@
 """Each ready client performs each of its models and consistencies against a real cluster."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """The common recipe finds a published bug, and the yardstick counts only what shows a bug's cause."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Real hosts lose power at one instant, real files are damaged, and an interrupted run keeps its history."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

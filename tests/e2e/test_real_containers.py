@@ -1,7 +1,5 @@
 """What real programs in containers can do, by the docker CLI. Each part has a section of its own."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`docker cp`, terminals and seccomp with real programs. The values are those of moby's tests."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Real programs live and end with their node, and leave nothing behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

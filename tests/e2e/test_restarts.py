@@ -1,7 +1,5 @@
 """The supervisor starts its children again when they end by themselves, but not during a fault."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator

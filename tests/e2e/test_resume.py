@@ -1,7 +1,5 @@
 """A cluster lasts until its owner deletes it: `shoal stop`, a crash, and `shoal up` afterwards."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -3,8 +3,6 @@
 Line 20 is tests/e2e/test_docker_py.py, line 21 is tests/e2e/test_swarm_errors.py.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

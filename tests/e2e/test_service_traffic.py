@@ -1,7 +1,5 @@
 """Connections to a service and plain loss take the kernel's way, and behave as on the switchboard."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

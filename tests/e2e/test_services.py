@@ -1,7 +1,5 @@
 """Services with real programs: what a task finds in its container, and what is left of it."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from hashlib import md5

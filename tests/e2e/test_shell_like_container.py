@@ -1,7 +1,5 @@
 """Under every kind of network fault, a client in the shell measures what it measures in a container."""
 
-from __future__ import annotations
-
 import statistics
 
 import pytest

@@ -1,7 +1,5 @@
 """The shoal command with real clusters: what it says, what it leaves."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

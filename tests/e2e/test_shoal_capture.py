@@ -1,7 +1,5 @@
 """shoal capture: files of a real cluster, read by tshark."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

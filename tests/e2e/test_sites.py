@@ -1,7 +1,5 @@
 """`shoal up --sites`, and runs that say when Shoal was late, on live and on simulated clusters."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """Shoal waits for its own slow processes, and never hides that it has given one up."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

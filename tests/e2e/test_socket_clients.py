@@ -4,8 +4,6 @@ Traefik is conda-forge's, and testcontainers is PyPI's; both are kept for the ne
 testcontainers is not the real Ryuk, whose image only a registry has: see ryuk_stand_in.py.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

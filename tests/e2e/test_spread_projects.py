@@ -1,7 +1,5 @@
 """A Compose project on several hosts keeps its names, addresses and volumes."""
 
-from __future__ import annotations
-
 import pytest
 
 import shoal

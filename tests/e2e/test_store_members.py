@@ -1,7 +1,5 @@
 """A store of three members that loses one, by command and in a scenario."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """Real stores get true verdicts: from their Compose file alone, and from the three lines of a scenario."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

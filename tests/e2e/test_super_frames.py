@@ -1,7 +1,5 @@
 """Large transfers of real programs stay right under faults, on every path that carries super-frames."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What survives what, with real parts: rows of docs/reference/cluster/what-is-real.md with no other test."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -58,7 +56,7 @@ def traffic_goes_on(swarm: Broken) -> bool:
     try:
         with urllib.request.urlopen(f"http://{address}:{PORT}", timeout=TIMEOUT_S) as page:
             return page.status == 200 and swarm.reaches("node-2", "probe", "web")
-    except (ConnectionError, URLError):  # the node has just started, and the container not yet
+    except ConnectionError, URLError:  # the node has just started, and the container not yet
         return False
 
 

@@ -1,7 +1,5 @@
 """Mistakes with swarms, services, secrets and stacks: the docker command says what it says with Docker."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

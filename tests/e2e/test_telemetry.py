@@ -1,7 +1,5 @@
 """A swarm watched from outside, by strangers who have read only docs/reference/cluster/observing.md."""
 
-from __future__ import annotations
-
 import json
 import re
 import selectors

@@ -1,7 +1,5 @@
 """What updaters, healers, build servers and monitors do through their host's socket."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """shoal trace: what a ping meets, from a command."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Traces over all drivers, published ports and the mesh show the known path, and no other connection."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import random

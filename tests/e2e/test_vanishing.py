@@ -1,7 +1,5 @@
 """Clients that vanish in the middle of whatever streams leave nothing behind on a real node."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from pathlib import Path

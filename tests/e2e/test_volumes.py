@@ -1,7 +1,5 @@
 """What real programs mount: folders of this machine, volumes, and files in memory."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

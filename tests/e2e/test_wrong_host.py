@@ -1,7 +1,5 @@
 """Whoever asks the wrong host for a container, or names a container for a node, hears where it is."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """EtcdStore against a real etcd that is killed, frozen, emptied, or not there."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import itertools

@@ -1,7 +1,5 @@
 """How EtcdStore puts batches together from what a real etcd sends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """Transactions that share a commit have the outcomes that they would have had alone."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.kvstore.errors import WriteOutcomeUnknown

@@ -1,7 +1,5 @@
 """Stores that are killed, frozen or opened again: nothing acknowledged is lost, nothing is seen twice."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

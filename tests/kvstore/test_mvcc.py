@@ -1,7 +1,5 @@
 """VersionedKeyValueState against a naive model that keeps every revision of everything for ever."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

@@ -1,7 +1,5 @@
 """The same story played on mvcc.py and on a real etcd: results, revisions and events must agree."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

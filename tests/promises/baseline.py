@@ -5,8 +5,6 @@
 A surface is a tree of names. In YAML, "." has the leaves of a name, and equal branches are written once.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

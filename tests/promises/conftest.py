@@ -1,7 +1,5 @@
 """The data of earlier releases, unpacked for one test, and today's commands on it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A client of the Engine API that needs nothing of Shoal, so that it works with every release."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

@@ -6,8 +6,6 @@ The result has each recording, and the state to which that release replays it.
 Run that release's version of this file.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import sys

@@ -1,7 +1,5 @@
 """Runs every command that has --json, and lists the fields of its output. Also the metrics of a node."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -6,8 +6,6 @@ It needs the docker command, and for releases with real programs crun and docker
 All keys in the result belong to a cluster that is deleted at the end. Those of certificates are left out.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

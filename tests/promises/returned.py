@@ -4,8 +4,6 @@ A path has the names that a user writes, as in ("shoal", "play", "guest", "diffe
 returned object may change its name, because users never import it.
 """
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import typing

@@ -4,8 +4,6 @@ It knows no internal module. It starts from public names, or finds a type by the
 function also tries the names in ``promised``, because an alias need not be listed anywhere.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import dataclasses

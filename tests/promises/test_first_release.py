@@ -1,7 +1,5 @@
 """What Shoal 0.1.0 offered works, or is refused with what to use instead."""
 
-from __future__ import annotations
-
 import re
 from contextlib import ExitStack
 from pathlib import Path

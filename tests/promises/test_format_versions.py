@@ -1,7 +1,5 @@
 """All stored data has a version mark. Data of a newer Shoal is refused in a sentence, and stays as it is."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

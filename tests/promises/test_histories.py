@@ -1,7 +1,5 @@
 """Recordings of earlier releases replay to the state that they had there. histories.py has made them."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A recording keeps its ids, addresses and ports when the node changes, or its replay says why not."""
 
-from __future__ import annotations
-
 import functools
 import random
 import tempfile

@@ -1,7 +1,5 @@
 """What `shoal try` of earlier releases has saved still plays. The files in data/ are for the buggy shop."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 from pathlib import Path

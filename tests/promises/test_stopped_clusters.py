@@ -1,7 +1,5 @@
 """Clusters last from release to release, in both directions. Each release's own code comes from git."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Data that earlier releases have stored opens whole. record_data.py has made it by running them."""
 
-from __future__ import annotations
-
 import asyncio
 import csv
 import io

@@ -1,7 +1,5 @@
 """What the last release promised still works. docs/contributing/release.md tells how to renew the list."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

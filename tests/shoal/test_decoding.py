@@ -1,7 +1,5 @@
 """Threads that decode a type for the first time, in a process of their own because a mistake ends it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The pytest plugin, as somebody sees it who has Shoal installed: with tests of swarms, and without."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -3,8 +3,6 @@
 A page names a file before each block of code. A block is the whole file, or a change of it.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

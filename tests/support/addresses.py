@@ -1,7 +1,5 @@
 """Addresses and ports of this machine that a test may use: each node gets a loopback address of its own."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import socket

@@ -1,7 +1,5 @@
 """An archive of packages in a folder, as the only source of the real apt."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

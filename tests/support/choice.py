@@ -1,7 +1,5 @@
 """Chooses the cases of a test that `make test` runs. `make test-all` runs all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """Collects the tests quickly, marks them with what they need, and orders them for several processes."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import gc

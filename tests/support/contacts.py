@@ -1,7 +1,5 @@
 """Reads the contacts of a script's containers from its testbed."""
 
-from __future__ import annotations
-
 from shoal import Swarm
 from shoal.scenario.worlds.transcript import ContainerOutput
 

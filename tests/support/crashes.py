@@ -1,7 +1,5 @@
 """Ends all processes of a cluster, as a crash or a shutdown of the machine does."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A database of lists for simulated containers, with a client that stays alive: `db LEVEL [QUIRK]`."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import patch
 

@@ -4,8 +4,6 @@ apt, with all its state in the cache folder, downloads packages and every librar
 of Debian, whichever this machine runs; they are unpacked there and kept for the next time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Takes examples of each fault from its command's help, so that tests meet a new fault by themselves."""
 
-from __future__ import annotations
-
 import re
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """Sends frames through a fault table, without a node."""
 
-from __future__ import annotations
-
 import random
 
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes

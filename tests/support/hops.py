@@ -1,7 +1,5 @@
 """Frames and capture batches between a client and a server, for the tests of paths."""
 
-from __future__ import annotations
-
 import struct
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Shoal warns that `alpine` is its imitation. Comparisons with Docker's output leave that line out."""
 
-from __future__ import annotations
-
 import re
 
 _WARNING = re.compile(r"^(?:WARNING:|On each host) .* is Shoal's own small image, .*\n?", re.MULTILINE)

@@ -1,7 +1,5 @@
 """Damaged IPv6 frames, and everything that reads frames. Tests and fuzzers feed the first to the second."""
 
-from __future__ import annotations
-
 import random
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Installs a minimal Debian with debootstrap, and caches it, for `make fresh` and `make stock`."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

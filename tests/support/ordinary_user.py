@@ -1,7 +1,5 @@
 """Gives a test the terminal of an ordinary user, with a cluster of one host, also if root runs the test."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Reads the commands that the README gives a new user."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

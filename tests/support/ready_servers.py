@@ -3,8 +3,6 @@
 `python -m tests.support.ready_servers` only downloads their builds.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A real MQTT broker for a test: the one that clusters bring along, or Debian's mosquitto."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

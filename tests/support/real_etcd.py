@@ -1,7 +1,5 @@
 """A real etcd for a test, on free loopback ports."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

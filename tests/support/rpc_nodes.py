@@ -1,7 +1,5 @@
 """The gRPC side of a node without the rest of it."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

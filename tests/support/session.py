@@ -6,8 +6,6 @@ those that the README's packages cannot prevent. When the session is over, no pr
 still run.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -303,7 +301,7 @@ def processes_of_session(mark: str) -> dict[int, str]:
             state, parent = (folder / "stat").read_text().rpartition(")")[2].split()[:2]
             command = (folder / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
             environment = (folder / "environ").read_bytes()
-        except (FileNotFoundError, ProcessLookupError, PermissionError):
+        except FileNotFoundError, ProcessLookupError, PermissionError:
             continue  # gone meanwhile, or somebody else's
         if state != "Z" and "multiprocessing.resource_tracker" not in command:  # which ends with its parent
             commands[process], parents[process] = command, int(parent)

@@ -4,8 +4,6 @@ world.plugins.add("weave", handler)       every node finds it
 world.plugins.misbehave("weave", "NetworkDriver.Join", Misbehavior.DIE)
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field

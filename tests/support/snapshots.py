@@ -1,7 +1,5 @@
 """A snapshot of a node that has sent one ping, with whatever a test changes in it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Copies what the build of Shoal reads, so that a test can build without writing into the repository."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Literal

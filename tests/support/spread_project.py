@@ -1,7 +1,5 @@
 """A Compose project that needs all its names, its addresses and a shared volume, on three hosts."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

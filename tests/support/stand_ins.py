@@ -1,7 +1,5 @@
 """Scripts that stand in for installed programs, and only tell a version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

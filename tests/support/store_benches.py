@@ -1,7 +1,5 @@
 """The three kinds of store on a test's bench, each with two clients and a way to break a connection."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator

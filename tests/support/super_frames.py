@@ -1,7 +1,5 @@
 """Super-frames as a kernel hands them over, and the wire frames that scapy makes of the same data."""
 
-from __future__ import annotations
-
 import random
 
 from scapy.layers.inet import IP, TCP

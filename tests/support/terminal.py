@@ -1,7 +1,5 @@
 """A user's terminal with clusters of its own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

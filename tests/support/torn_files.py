@@ -1,7 +1,5 @@
 """Unsynced calls on a file, and what a real disk can have afterwards. It knows nothing of Shoal's model."""
 
-from __future__ import annotations
-
 import random
 
 Call = tuple[str, int, int]

@@ -4,8 +4,6 @@ namespace of a container         namespace of a child of the test         the te
 eth0 =========== veth ========== n1p2 ---- packet sockets ---- passed on -> sockets
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Builds and parses whole VXLAN datagrams. The switchboard does both inline, for speed."""
 
-from __future__ import annotations
-
 from shoal.node.wire.malformed import MalformedPacket
 from shoal.node.wire.vxlan import HEADER_BYTES, header
 

@@ -1,7 +1,5 @@
 """Waiting for a condition in real time, where nothing tells when it has come true."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

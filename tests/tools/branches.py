@@ -3,8 +3,6 @@
 Equal runs have the same system calls at the same times, and the same result, logs and recording.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -10,8 +10,6 @@ no-namespaces   an ordinary user who may make no user namespace.
 It imports only the standard library, and nothing of what it tests.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import ctypes

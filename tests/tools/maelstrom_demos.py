@@ -4,8 +4,6 @@ FOLDER is a checkout of https://github.com/jepsen-io/maelstrom. Programs of lang
 are left out, and the table says why. Programs in Java must be built first, as their pages say.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 from dataclasses import replace

@@ -3,8 +3,6 @@
 `python -m tests.tools.transactions 50000` compares that with Shoal's judge. They share no code.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import sys

@@ -1,7 +1,5 @@
 """Builds the JSON of containers for `docker ps` and `docker inspect` (moby: api/types/container)."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ For a container that is not running, the assigned addresses and endpoint ids are
 chose, such as aliases, are still shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

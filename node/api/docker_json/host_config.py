@@ -4,8 +4,6 @@ Source: moby api/types/container/hostconfig.go, config.go; the defaults are thos
 cgroup version 2.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...model.container import ContainerRecord

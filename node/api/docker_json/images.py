@@ -1,7 +1,5 @@
 """Builds the JSON of images for `docker images`, `inspect`, `history` and `df` (moby: api/types/image)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any

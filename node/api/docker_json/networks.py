@@ -5,8 +5,6 @@ endpoints and peers. Otherwise it has no endpoints, and EnableIPv4 is always fal
 daemon/cluster/convert/network.go does not copy it).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

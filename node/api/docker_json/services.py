@@ -3,8 +3,6 @@
 Service and task specs need no conversion, because they are stored with Docker's field names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 Stub programs use no CPU time and no memory.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

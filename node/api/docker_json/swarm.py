@@ -1,7 +1,5 @@
 """Builds the JSON of the swarm and its nodes (moby: api/types/swarm)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

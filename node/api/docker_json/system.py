@@ -3,8 +3,6 @@
 Sources: moby api/types/types.go (Version), api/types/system/info.go, api/types/events/events.go.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds the JSON of volumes and mounts (moby: api/types/volume, api/types/container/container.go)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...model.container import ContainerRecord

@@ -1,7 +1,5 @@
 """Handles requests for features that an emulated host lacks: managed plugins and checkpoints."""
 
-from __future__ import annotations
-
 from shoal.machine.installation import manual_page
 
 from ... import errors

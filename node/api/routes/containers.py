@@ -1,7 +1,5 @@
 """Handles requests that create, list, change and remove containers."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ... import errors
@@ -58,7 +56,7 @@ class ContainerRoutes:
     def _image_id(self, term: str) -> str:
         try:
             return self._backend.images.find(term).id
-        except (NotFound, InvalidParameter):
+        except NotFound, InvalidParameter:
             return ""
 
     @route("GET", "/containers/buildx_buildkit_{builder}/json")
@@ -187,7 +185,7 @@ class ContainerRoutes:
             size = await self._backend.programs.container_file_system(container.id).written_byte_count()
             try:
                 await self._containers.remove(container.id, force=False)
-            except (Conflict, NotFound, NotModified):
+            except Conflict, NotFound, NotModified:
                 continue  # it was started or removed meanwhile
             removed.append(container.id)
             reclaimed += size

@@ -1,7 +1,5 @@
 """Handles the requests of `docker exec`, which runs additional commands in containers."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Handles requests about a container's files: `docker cp`, `diff` and `export`."""
 
-from __future__ import annotations
-
 import json
 import posixpath
 import stat

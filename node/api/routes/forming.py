@@ -1,7 +1,5 @@
 """Handles requests that form, join, change and leave a swarm."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...errors import InvalidParameter

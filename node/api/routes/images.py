@@ -1,7 +1,5 @@
 """Handles requests about the images that a host has."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

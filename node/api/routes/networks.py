@@ -1,7 +1,5 @@
 """Handles requests about networks: list, inspect, create, remove, connect, disconnect, prune."""
 
-from __future__ import annotations
-
 from ...errors import InvalidParameter, NotFound
 from ...interfaces import Clock
 from ...model import times

@@ -1,7 +1,5 @@
 """Handles requests about the nodes of the swarm."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...errors import InvalidParameter

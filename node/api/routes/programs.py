@@ -1,7 +1,5 @@
 """Handles requests about the programs in containers: wait, attach, logs, resize, top, stats."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator
@@ -141,7 +139,7 @@ class ContainerProcessRoutes:
         await samples.aclose()
         return Response(200, found, {"Content-Type": JSON_TYPE})
 
-    async def _stream_stats(self, identity: str) -> AsyncGenerator[bytes, None]:
+    async def _stream_stats(self, identity: str) -> AsyncGenerator[bytes]:
         """Yield a stats sample every second, until the container is removed."""
         before = UsageSample()
         with contextlib.suppress(NotFound):
@@ -167,15 +165,13 @@ def terminal_size(request: Request) -> tuple[int, int]:
     return sizes[0], sizes[1]
 
 
-async def _stream_exit_status(ending: asyncio.Future[ContainerExit]) -> AsyncGenerator[bytes, None]:
+async def _stream_exit_status(ending: asyncio.Future[ContainerExit]) -> AsyncGenerator[bytes]:
     ended = await ending
     reason = {"Error": {"Message": ended.error}} if ended.error else {}
     yield json_bytes({**reason, "StatusCode": ended.exit_code})
 
 
-async def _encode_log(
-    flow: ClosableAsyncStream[Output], lines: LogStreamEncoder
-) -> AsyncGenerator[bytes, None]:
+async def _encode_log(flow: ClosableAsyncStream[Output], lines: LogStreamEncoder) -> AsyncGenerator[bytes]:
     async for output in flow:
         if data := lines.encode(output):
             yield data

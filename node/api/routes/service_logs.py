@@ -1,7 +1,5 @@
 """Handles `docker service logs`. With `details`, each line names its node, service and task."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
@@ -55,7 +53,7 @@ class ServiceLogRoutes:
 
 
 def _log_response(
-    request: Request, lines: AsyncGenerator[TaskLogLine, None], cache: StoreCache, *, tty: bool
+    request: Request, lines: AsyncGenerator[TaskLogLine], cache: StoreCache, *, tty: bool
 ) -> StreamingResponse:
     return StreamingResponse(
         _encode_log(request, lines, cache, tty=tty), {"Content-Type": stream_content_type(request, tty=tty)}
@@ -63,8 +61,8 @@ def _log_response(
 
 
 async def _encode_log(
-    request: Request, lines: AsyncGenerator[TaskLogLine, None], cache: StoreCache, *, tty: bool
-) -> AsyncGenerator[bytes, None]:
+    request: Request, lines: AsyncGenerator[TaskLogLine], cache: StoreCache, *, tty: bool
+) -> AsyncGenerator[bytes]:
     """Encode the tasks' log lines as the response body of `docker service logs`.
 
     If a task's log cannot be fetched, the body ends with an error message.

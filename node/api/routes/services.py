@@ -1,7 +1,5 @@
 """Handles requests about services and their tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Handles requests about secrets and configs. A secret's data is never returned."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Handles requests about the engine: ping, version, info, events, disk usage."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from typing import Any
 
@@ -118,7 +116,7 @@ class SystemRoutes:
         flow: ClosableAsyncStream[EngineEvent],
         filters: Filters,
         until: float | None,
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         for event in past:
             if select.event_matches(event, filters) and not (until and until * NANOSECONDS < event.time_ns):
                 yield json_bytes(system_json.render_event(event))

@@ -4,8 +4,6 @@ The caller writes a TimedRequest on each line, as JSON. It gets a TimedResult fo
 they end, and framed like the stdout of an exec. This gives no more access than `docker exec` does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

@@ -1,7 +1,5 @@
 """Handles requests that transfer or create images: pull, push, load, save, import, build, commit."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncGenerator
 from functools import partial
@@ -112,7 +110,7 @@ class ImageTransferRoutes:
         pieces = self._transfers.export_archive(names or request.query_values("names"))
         first = await anext(pieces)  # raise any error before the headers are sent
 
-        async def archive_chunks() -> AsyncGenerator[bytes, None]:
+        async def archive_chunks() -> AsyncGenerator[bytes]:
             async with contextlib.aclosing(pieces):
                 yield first
                 async for piece in pieces:

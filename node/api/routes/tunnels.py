@@ -4,8 +4,6 @@ Docker has no such routes. The ready clients of workloads use them. They give no
 `docker exec` does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

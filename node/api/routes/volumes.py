@@ -1,7 +1,5 @@
 """Handles requests about volumes: list, inspect, create, remove, prune."""
 
-from __future__ import annotations
-
 from ...errors import Unavailable
 from ...model.mount import ANONYMOUS_LABEL, VolumeRecord, VolumeSpec
 from .. import filters as by

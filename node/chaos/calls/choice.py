@@ -1,7 +1,5 @@
 """Decides which calls a fault hits."""
 
-from __future__ import annotations
-
 import re
 
 from ...calls.events import RequestBegan

@@ -1,7 +1,5 @@
 """Follows one TCP connection: it reads the calls, and carries out the faults that have chosen some."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Sequence

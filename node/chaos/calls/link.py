@@ -1,7 +1,5 @@
 """Knows who is at the ends of a connection or a UDP flow, and reports what happens on it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

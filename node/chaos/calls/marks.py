@@ -1,7 +1,5 @@
 """Remembers which calls of one connection the faults have chosen, until their replies begin."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...calls.events import CallEvent, Cancelled, ReplyBegan, ReplyEnded, RequestBegan

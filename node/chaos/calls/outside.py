@@ -4,8 +4,6 @@ The SYN of a new connection waits until its process is known. If that process is
 gets a mark, and the connection is followed at its callee's port, like any other connection from outside.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

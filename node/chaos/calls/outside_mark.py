@@ -1,7 +1,5 @@
 """Marks the SYN of a connection that counts as one from outside, although a container's process opened it."""
 
-from __future__ import annotations
-
 from ...wire import ethernet, ipv4
 from ...wire.checksum import checksum
 

@@ -4,8 +4,6 @@ The relay acknowledges what it withholds. So no sender backs off or gives up, an
 behind its request. Sequence numbers stay the same, so the relay can leave once all bytes are delivered.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

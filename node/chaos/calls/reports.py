@@ -1,7 +1,5 @@
 """Defines what a node reports about connections. shoal/cluster/calls/call_log.py makes a log of it."""
 
-from __future__ import annotations
-
 from typing import Any, TypeAlias, get_args
 
 import msgspec

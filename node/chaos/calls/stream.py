@@ -1,7 +1,5 @@
 """Reassembles one direction of a TCP connection, and keeps its bytes until the receiver acknowledges them."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterator
 

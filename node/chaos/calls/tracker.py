@@ -5,8 +5,6 @@ opened it, or its SYN has the outside mark. The tracker sees frames as the conta
 faults if they leave, and after them if they arrive.
 """
 
-from __future__ import annotations
-
 import math
 from collections import OrderedDict, deque
 from collections.abc import Callable, Sequence

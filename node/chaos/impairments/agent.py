@@ -1,7 +1,5 @@
 """Defines the faults of an agent's watches and clocks. store.py and clock.py apply them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...errors import InvalidParameter

@@ -1,7 +1,5 @@
 """Defines the faults of single calls. node/chaos/calls/ follows the connections, and does what they ask."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from dataclasses import dataclass
 from enum import Enum, auto

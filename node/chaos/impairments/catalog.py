@@ -1,7 +1,5 @@
 """Lists the kinds of fault."""
 
-from __future__ import annotations
-
 from inspect import isabstract
 
 from ..kinds import Kind

@@ -1,7 +1,5 @@
 """Defines the faults that change the properties of a link: its latency, bandwidth and MTU."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Defines the base classes of the faults that act on packets."""
 
-from __future__ import annotations
-
 import random
 from abc import abstractmethod
 from collections.abc import Sequence

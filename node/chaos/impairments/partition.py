@@ -1,7 +1,5 @@
 """Defines the partition, which blocks all traffic or some connections."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Defines the faults that hit some packets, and spare the others."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Lets a Dockerfile add users and groups to a built-in image, as it does before `USER app`."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 apt checks the archive's signature on each package list, and each package against its hash in that list.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Mapping, Sequence

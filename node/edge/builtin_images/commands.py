@@ -1,7 +1,5 @@
 """Runs short commands of this machine, such as apt-get and ldd, and returns what they print."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

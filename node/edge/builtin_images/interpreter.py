@@ -4,8 +4,6 @@ These are the virtual environment, the Python installation on which it is based,
 packages. All are mounted at the same paths as on the machine, because they refer to each other by path.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Sequence

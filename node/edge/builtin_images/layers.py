@@ -8,8 +8,6 @@ layer's three paths and its purpose:
     NAME         the finished layer, which never changes
 """
 
-from __future__ import annotations
-
 import fcntl
 import functools
 import hashlib

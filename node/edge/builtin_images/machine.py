@@ -3,8 +3,6 @@
 The machine's /etc, /home and /var are never mounted: no container sees accounts, passwords or personal files.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -5,8 +5,6 @@ directory nor copy it up. But a merged directory has the owner of its topmost la
 the original, makes each directory writable. The files stay where they are.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

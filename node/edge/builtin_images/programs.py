@@ -4,8 +4,6 @@ A program that is installed on this machine is copied from there. Otherwise its 
 and unpacked first. None of this needs root, and nothing is installed on the machine.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -7,8 +7,6 @@ Dockerfiles copy /usr/local from stage to stage. So no file in it names a path o
 which is different in a guest: symlinks lead there through /tools.
 """
 
-from __future__ import annotations
-
 import os
 import zipfile
 from functools import partial

@@ -11,8 +11,6 @@ Each row below shows the names of images and the contents of their root file sys
 None needs a registry or root. A program that the machine lacks is downloaded with apt, if that is allowed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Callable, Sequence

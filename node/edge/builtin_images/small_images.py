@@ -1,7 +1,5 @@
 """Writes the small built-in images. All have BusyBox, and some add a real program with its libraries."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Adds programs to the images that show this machine's /usr. The programs go outside /usr."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import shutil

@@ -3,8 +3,6 @@
 It runs inside containers, with the standard library of Python alone.
 """
 
-from __future__ import annotations
-
 import argparse
 import fcntl
 import os

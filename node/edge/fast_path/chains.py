@@ -5,8 +5,6 @@ balancer. Each node states only what its own routers do. The kernel applies a wh
 of its translations is stated and each of its links is permitted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -12,8 +12,6 @@ A statement is sent only after the previous one was answered. Otherwise short-li
 a queue of outdated statements, which would delay faults and fill the socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """Writes and runs batches of nft(8) commands."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable, Iterator
 

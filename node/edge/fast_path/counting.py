@@ -4,8 +4,6 @@ The rules exist only during that time, and change no frame's way. Frames without
 are forwarded. Frames with NAT are counted before and after it, so that one of the two has the client's view.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Collection, Iterator

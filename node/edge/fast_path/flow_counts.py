@@ -1,7 +1,5 @@
 """The node's side of counting.py: asks for the kernel's counts, and passes them on to the node's meter."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from time import monotonic

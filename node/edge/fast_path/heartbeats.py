@@ -12,8 +12,6 @@ between that check and the feeding: when it goes on, old entries apply until its
 These times do not grow on a slow machine. There, a late heartbeat only sends frames to the switchboards.
 """
 
-from __future__ import annotations
-
 import math
 import socket
 import threading

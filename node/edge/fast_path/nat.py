@@ -11,8 +11,6 @@ only part of a connection: any packet may go through the switchboard instead.
 Setting the fields of a packet directly would be simpler, but newer kernels refuse that in a user namespace.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -4,8 +4,6 @@ Such an entry, called a pair, lets the kernel pass frames from one container's i
 loss or NAT. It exists only if both the sending and the receiving node permit it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any, TypeAlias
 

@@ -9,8 +9,6 @@ The kernel forwards only connections that it has opened, and only until they pau
 might forget them after that, and would not translate a FIN that is the first packet it sees.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from itertools import count, cycle

@@ -11,8 +11,6 @@ node exits, its forwarding entries are removed. Under Compose, that also happens
 (heartbeats.py).
 """
 
-from __future__ import annotations
-
 import math
 import os
 import select

@@ -5,8 +5,6 @@ because a SYN shows that a connection is new. If a set is full, or a protocol ha
 the switchboard, which tracks the flow itself.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 from collections.abc import Iterator

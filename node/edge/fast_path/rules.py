@@ -9,8 +9,6 @@ Entries with NAT share their chains, because nft adds a rule much more slowly th
 nft(8).
 """
 
-from __future__ import annotations
-
 import math
 import re
 import socket

@@ -3,8 +3,6 @@
 It also passes the kernel's statistics from the responses to the node's faults and balancers.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

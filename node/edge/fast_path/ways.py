@@ -6,8 +6,6 @@ A translated connection needs one entry for each direction, which does the work 
 pairs.py computes the entries without loss or NAT.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

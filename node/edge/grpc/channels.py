@@ -1,7 +1,5 @@
 """Keeps gRPC connections to other nodes open, so that calls can reuse them."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass

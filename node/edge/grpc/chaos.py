@@ -1,7 +1,5 @@
 """Injects, lists and heals the faults of a node over gRPC (proto/node/rpc/v1/chaos.proto)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from functools import partial

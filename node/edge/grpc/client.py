@@ -1,7 +1,5 @@
 """Calls the chaos, log and inspection services of one node."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """Carries the control messages between nodes over gRPC: probes, store revisions, and log requests."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import Any
@@ -68,7 +66,7 @@ class GrpcControlTransport:
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         request = node_pb2.ReadLogRequest(sender=sender, wanted=wanted)
         async with self._channels.borrow_channel(address) as channel:
             call = node_pb2_grpc.NodeServiceStub(channel).ReadLog(request)

@@ -1,7 +1,5 @@
 """Converts errors of a node to gRPC status codes and back."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Serves the status, tables, drops and captures of a node over gRPC (proto/node/rpc/v1/inspection.proto)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress

@@ -4,8 +4,6 @@ Fields are matched by name, also in nested Structs. In the message of a fault, a
 that parameter's default value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, MutableSequence
 from dataclasses import MISSING, fields
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Serves the gRPC calls of other nodes and of clients."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Callable, Mapping

@@ -11,8 +11,6 @@ Programs, such as the docker command, send no Origin, or the address that they c
 its address, or by a name that nobody can register.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress

@@ -6,8 +6,6 @@ When a client disconnects, its streams end. A request that creates, starts or re
 to its end. When the server stops, it ends streams and hijacked connections.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket
@@ -187,7 +185,7 @@ class HttpServer:
         try:
             async with timeouts.timeout(BODY_S):
                 body = await _read_body(request)
-        except (TimeoutError, web.RequestPayloadError):
+        except TimeoutError, web.RequestPayloadError:
             return _error_response(400, "the body of the request did not arrive, or not whole")
         if body is None:
             return _error_response(413, f"the body of the request has more than {BODY_BYTES_MAX} bytes")
@@ -271,7 +269,7 @@ async def _body_chunks(request: web.BaseRequest) -> AsyncIterator[bytes]:
         try:
             async with timeouts.timeout(BODY_S):
                 piece = await request.content.readany()
-        except (TimeoutError, web.RequestPayloadError):
+        except TimeoutError, web.RequestPayloadError:
             raise InvalidParameter("the body of the request did not arrive, or not whole") from None
         if not piece:
             return

@@ -7,8 +7,6 @@ Input that a client sends before the 101 response is lost, because aiohttp reads
 known client does that.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import select

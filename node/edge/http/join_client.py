@@ -5,8 +5,6 @@ the token. It then sends the token's secret and a signing request to a manager t
 (POST /certificate). So the secret goes only to a verified manager, and the private key never leaves the node.
 """
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 
@@ -127,5 +125,5 @@ def _save_certificates(certificates: Path, files: dict[str, bytes]) -> None:
 def _error_message(body: bytes) -> str:
     try:
         return str(msgspec.json.decode(body)["message"])
-    except (msgspec.MsgspecError, KeyError, TypeError):
+    except msgspec.MsgspecError, KeyError, TypeError:
         return "it does not say why"

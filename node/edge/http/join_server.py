@@ -9,8 +9,6 @@ It runs on managers that hold the CA's key. Anybody can connect, so body size, c
 are limited.
 """
 
-from __future__ import annotations
-
 import asyncio
 from ipaddress import AddressValueError, IPv4Address
 from pathlib import Path

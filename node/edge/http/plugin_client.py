@@ -7,8 +7,6 @@ DIRECTORY/NAME.spec, DIRECTORY/NAME/NAME.spec      one line: unix:///path or tcp
 DIRECTORY/NAME.json, DIRECTORY/NAME/NAME.json      {"Name": ..., "Addr": the same}
 """
 
-from __future__ import annotations
-
 import json
 import os
 import stat
@@ -98,7 +96,7 @@ def _read_plugin_address(path: Path) -> str:
             text = decode_text(file.read(SPEC_BYTES_MAX))
         address = (str(json.loads(text)["Addr"]) if path.suffix == ".json" else text).strip()
         where = urlsplit(address)
-    except (OSError, ValueError, KeyError, TypeError, RecursionError):
+    except OSError, ValueError, KeyError, TypeError, RecursionError:
         return ""
     is_usable = (where.scheme == "unix" and where.path) or (where.scheme == "tcp" and where.netloc)
     return address if is_usable else ""

@@ -3,8 +3,6 @@
 Docker would make an empty folder. But `-v "$PWD:/srv"` means the user's own files, which are not here.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 
@@ -35,7 +33,7 @@ class MissingMountGuard:
     def _missing_sources(self, body: bytes) -> list[str]:
         try:
             mounts = [request.mount for request in parse_binds_and_mounts(json.loads(body)["HostConfig"])]
-        except (ValueError, KeyError, TypeError, AttributeError, NodeError):
+        except ValueError, KeyError, TypeError, AttributeError, NodeError:
             return []  # the Engine API has the words for a malformed request
         return [
             mount.source
@@ -49,5 +47,5 @@ class MissingMountGuard:
 def _is_missing(path: str) -> bool:
     try:
         return kind_of(path) == "missing"
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False  # the Engine API refuses such a path, with the reason

@@ -7,8 +7,6 @@ TCP within this host    the client's receive queue, asked for by its addresses (
 TCP from elsewhere      unknown
 """
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import struct

@@ -4,8 +4,6 @@ It is an OCI image layout, with Docker's manifest.json beside it (moby: image/ta
 is enough to load it.
 """
 
-from __future__ import annotations
-
 import tarfile
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from dataclasses import dataclass
@@ -161,7 +159,7 @@ def _read_file(folder: Path, name: str) -> bytes:
         return file.read(LIST_BYTES_MAX)
 
 
-async def save(store: LayerStore, images: Sequence[ImageRecord]) -> AsyncGenerator[bytes, None]:
+async def save(store: LayerStore, images: Sequence[ImageRecord]) -> AsyncGenerator[bytes]:
     """Yield a tar archive of the images, in chunks. Raises OSError."""
     files: dict[str, bytes | Path] = {"oci-layout": b'{"imageLayoutVersion":"1.0.0"}'}
     entries, described = [], []

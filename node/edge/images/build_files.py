@@ -1,7 +1,5 @@
 """Manages the files of a `docker build` on this machine's disk."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence

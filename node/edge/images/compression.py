@@ -1,7 +1,5 @@
 """Detects and decompresses the compression formats of archives."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import sys
@@ -28,7 +26,7 @@ def compression_of(path: Path) -> str:
 
 async def read_chunks(
     path: Path, compression: str = "", see: Callable[[bytes], None] = lambda piece: None
-) -> AsyncGenerator[bytes, None]:
+) -> AsyncGenerator[bytes]:
     """Read and decompress a file in a worker thread, and yield its content in chunks.
 
     The callback ``see`` gets each chunk in that thread, for example to hash it. Raises InvalidParameter,

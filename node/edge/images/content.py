@@ -1,7 +1,5 @@
 """Combines the layer store, the keeper and registries into the image storage of a real node."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Takes a node's images out of the user's cache, where releases up to 0.8.0 have kept them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

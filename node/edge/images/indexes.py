@@ -1,7 +1,5 @@
 """Chooses the image for a platform from an index (opencontainers/image-spec, image-index.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

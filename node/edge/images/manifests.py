@@ -1,7 +1,5 @@
 """Parses and builds image manifests and indexes (opencontainers/image-spec: manifest.md, image-index.md)."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import re

@@ -4,8 +4,6 @@ A temporary cluster is deleted after each run, so no host needs the layers of a 
 The store therefore remembers which layers each build and load has used, and keeps the latest ones.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 

@@ -6,8 +6,6 @@ Each row below shows a path in that folder and what it holds:
     built-in/    the built-in images of lasting nodes, and the downloaded packages of which they are made
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.machine.cache import cache_folder

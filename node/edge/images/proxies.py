@@ -1,7 +1,5 @@
 """Chooses the proxy for a URL as Go, and so Docker, does (golang.org/x/net/http/httpproxy)."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os

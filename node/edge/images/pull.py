@@ -4,8 +4,6 @@ Each download is verified against its expected digest. The progress and error me
 Docker engine (moby: distribution/pull_v2.go, distribution/xfer/download.go).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time
@@ -110,7 +108,7 @@ class _LayerDownload:
                     f"and then {web.describe_connection_error(error)}: "
                     "pull again to go on there"
                 ) from None
-            except (OSError, InvalidParameter):
+            except OSError, InvalidParameter:
                 _remove_download(file)  # the disk is full, or these bytes are wrong
                 raise
             _remove_download(file)

@@ -1,7 +1,5 @@
 """Implements `docker push`: uploads the missing blobs, then the manifest (distribution-spec, "Push")."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path

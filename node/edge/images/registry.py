@@ -5,8 +5,6 @@
 Token authentication: distribution/distribution, docs/content/spec/auth (token.md, oauth.md).
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re
@@ -245,7 +243,7 @@ class RegistryClient:
         except TemporaryRegistryFailure as error:
             if 0 < (error.retry_after_s or 0) <= retries.PAUSES_S_MAX:
                 raise
-        except (Failed, NotFound, aiohttp.ClientResponseError, aiohttp.ServerDisconnectedError):
+        except Failed, NotFound, aiohttp.ClientResponseError, aiohttp.ServerDisconnectedError:
             pass  # a response to HEAD has no message, and some servers know only GET
         return ""
 

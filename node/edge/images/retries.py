@@ -1,7 +1,5 @@
 """Timeouts and retries for HTTP requests. Every wait has a limit, and is reported to the user."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import email.utils
@@ -97,7 +95,7 @@ def retry_after_s(response: aiohttp.ClientResponse) -> int | None:
         return int(text[:9])
     try:
         date = email.utils.parsedate_to_datetime(text)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return max(0, math.ceil(date.replace(tzinfo=date.tzinfo or UTC).timestamp() - time.time()))
 
@@ -138,7 +136,7 @@ async def response_timeout(limit_s: float, notify: Notify) -> AsyncIterator[Call
         reporting.cancel()
 
 
-async def body_chunks(response: aiohttp.ClientResponse, notify: Notify) -> AsyncGenerator[bytes, None]:
+async def body_chunks(response: aiohttp.ClientResponse, notify: Notify) -> AsyncGenerator[bytes]:
     """Yield the body of an HTTP response in chunks.
 
     Raises NoResponseError if the first chunk does not arrive in time, and TimeoutError on a later stall.

@@ -17,8 +17,6 @@ Using a directory takes a shared flock(2), and deleting it takes an exclusive on
 because the holder may be a frozen host. The kernel releases the locks of a killed host.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os
@@ -217,7 +215,7 @@ class LayerStore:
             return msgspec.json.decode(
                 _read_store_file(self.root / "steps" / key), type=prepared(CachedBuildStep)
             )
-        except (FileNotFoundError, msgspec.DecodeError):  # another host may be writing it
+        except FileNotFoundError, msgspec.DecodeError:  # another host may be writing it
             return None
 
     def cache_build_step(self, key: str, step: CachedBuildStep) -> None:
@@ -233,7 +231,7 @@ class LayerStore:
             return msgspec.json.decode(
                 _read_store_file(self._pull_record_path(name, platform)), type=prepared(ImageRecord)
             )
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return None
 
     def record_pulled_image(self, name: str, platform: str, image: ImageRecord) -> None:
@@ -277,7 +275,7 @@ class ManifestAndConfigCache:
             found = msgspec.json.decode(
                 _read_store_file(self._document_path(digest)), type=prepared(RawManifestOrConfig)
             )
-        except (FileNotFoundError, msgspec.DecodeError, NewerFormatError):
+        except FileNotFoundError, msgspec.DecodeError, NewerFormatError:
             return None
         return found if digest_of(found.data) == digest else None
 

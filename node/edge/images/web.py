@@ -1,7 +1,5 @@
 """Makes HTTP requests to other machines, through the user's proxy if there is one."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re
@@ -165,9 +163,7 @@ def describe_connection_error(error: BaseException) -> str:
     return "it has stopped answering" if isinstance(error, TimeoutError) else "the connection was cut"
 
 
-async def download(
-    url: str, notify: Notify = retries.discard_progress_message
-) -> AsyncGenerator[bytes, None]:
+async def download(url: str, notify: Notify = retries.discard_progress_message) -> AsyncGenerator[bytes]:
     """Download a URL for a Dockerfile's ADD, and yield the content in chunks. Raises Failed.
 
     URLs that lead to this machine are refused.

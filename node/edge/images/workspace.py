@@ -4,8 +4,6 @@ Every new layer passes through here. Its archive is decompressed, hashed, and pi
 unpacks it into a temporary folder. An atomic rename into the layer store then shows it to all hosts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -209,5 +207,5 @@ def resolve_file_within_folder(folder: Path, name: str) -> Path | None:
     try:
         path = (folder / name).resolve()
         return path if path.is_relative_to(folder.resolve()) and path.is_file() else None
-    except (OSError, ValueError, RuntimeError):  # a name that is too long, or a symlink loop
+    except OSError, ValueError, RuntimeError:  # a name that is too long, or a symlink loop
         return None

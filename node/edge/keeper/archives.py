@@ -4,8 +4,6 @@ Each request runs in a child process, chrooted into the container. So no symlink
 the container has written.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import importlib
@@ -143,7 +141,7 @@ def stat_path(path: str) -> tuple[str, int, int, float, str] | None:
     """Return name, size, mode, mtime and resolved link target of a path (lstat(2)); None if it is missing."""
     try:
         status = os.lstat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     target = os.path.realpath(path) if stat.S_ISLNK(status.st_mode) else ""
     return os.path.basename(path.rstrip("/")) or "/", status.st_size, status.st_mode, status.st_mtime, target

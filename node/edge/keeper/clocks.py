@@ -1,7 +1,5 @@
 """Sets the clock of a container through /dev/clocks, which the guest kernel of `shoal sim` has."""
 
-from __future__ import annotations
-
 import fcntl
 import functools
 import os

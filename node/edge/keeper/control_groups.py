@@ -9,8 +9,6 @@ Each row below shows a cgroup, below its parent, and its origin or purpose:
 Sources: cgroups(7), https://systemd.io/CGROUP_DELEGATION/.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

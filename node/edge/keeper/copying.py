@@ -4,8 +4,6 @@ A process that is chrooted into the source packs the matching files into a tar a
 chrooted into the new image, extracts that archive.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import glob
@@ -130,7 +128,7 @@ def _is_archive(path: str) -> bool:
     try:
         with tarfile.open(path) as tar:
             return tar.next() is not None  # a file of zeros would count as an empty one
-    except (tarfile.TarError, EOFError):
+    except tarfile.TarError, EOFError:
         return False
 
 

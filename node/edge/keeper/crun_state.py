@@ -1,7 +1,5 @@
 """Manages the folders in which crun keeps the state of containers (`crun --root`)."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Mounts containers' files with overlayfs: immutable layers, and a writable directory for each container."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """The keeper's handlers for a network namespace that routes for its host (node/host_kernel)."""
 
-from __future__ import annotations
-
 import os
 
 from ...model.host_marks import HostRules

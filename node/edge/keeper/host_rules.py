@@ -3,8 +3,6 @@
 Everything here acts on the current network namespace.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -4,8 +4,6 @@ A seccomp filter shows the keeper each such call, which then fails as it would h
 an entrypoint that needs these ids from a program that has a bug.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

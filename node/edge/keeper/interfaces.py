@@ -1,7 +1,5 @@
 """Configures network interfaces with ip(8) and ioctl(2), and opens packet sockets for their frames."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import errno

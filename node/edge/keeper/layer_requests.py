@@ -1,7 +1,5 @@
 """The keeper's requests for image layers. Each runs in a child process, chrooted if it reads an archive."""
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

@@ -8,8 +8,6 @@ out. Whiteouts have two formats (image-spec, layer.md; Linux, overlayfs.rst):
     a folder hides all below it     NAME/.wh..wh..opq      NAME, with the attribute user.overlay.opaque
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import io

@@ -6,8 +6,6 @@
 Sources: packet(7), raw(7), and the kernel's Documentation/networking/filter.rst.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import socket

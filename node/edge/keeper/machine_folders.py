@@ -9,8 +9,6 @@ mounts. So each has an overlay of its own, made of the same directories as the r
     /usr                 the machine's files, which overlayfs never changes
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

@@ -1,7 +1,5 @@
 """The keeper's requests about the network namespace in which the real machine has its place on the LAN."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

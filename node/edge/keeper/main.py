@@ -4,8 +4,6 @@ Each response carries its request's number. When the node closes the socket, or 
 and all its containers die with it.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

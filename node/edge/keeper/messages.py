@@ -3,8 +3,6 @@
 A message is a JSON object in one packet. If it is too long for that, it is passed in a memfd.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -6,8 +6,6 @@ the kernel routes for the host (node/host_kernel), the node relays the frames of
 replaced then, because tcpdump may already listen on it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable

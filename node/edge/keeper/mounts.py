@@ -1,7 +1,5 @@
 """Prepares a container's mount sources: creates folders, mounts tmpfs volumes, and fills new volumes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat
@@ -120,7 +118,7 @@ def _open_image_and_volume_folders(
         opened.callback(os.close, origin := syscalls.open_in_root(top, source["fills_from"], flags))
         opened.callback(os.close, volume := os.open(source["path"], flags))
         opened.callback(os.close, target := files.open_subpath(volume, source["subpath"] or ".", flags))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     with os.scandir(target) as entries:
         return None if any(entries) else (origin, target)

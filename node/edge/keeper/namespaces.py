@@ -4,8 +4,6 @@ The keeper either creates the namespaces, joins those of the fast path process, 
 If a step fails, the OSError's ``filename`` attribute names that step.
 """
 
-from __future__ import annotations
-
 import os
 
 from shoal.linux import namespaces, syscalls

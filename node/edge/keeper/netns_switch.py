@@ -1,7 +1,5 @@
 """Switches the calling thread to another network namespace for the duration of a block."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

@@ -9,8 +9,6 @@ The node sends the complete desired state each time: all interfaces and routes. 
 previous request are applied, so that a container's own changes to its network survive.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

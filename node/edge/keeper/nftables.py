@@ -1,7 +1,5 @@
 """Changes the kernel's packet filter through libnftables: each call is one transaction."""
 
-from __future__ import annotations
-
 import ctypes
 
 _OUTPUT_JSON = 1 << 4

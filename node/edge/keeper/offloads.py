@@ -3,8 +3,6 @@
 The kernel then segments these frames and computes their checksums itself. Source: linux/ethtool.h.
 """
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import functools

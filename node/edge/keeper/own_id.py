@@ -11,8 +11,6 @@ Only real root can make a mount translate owners. So the container runs on a "sh
 whose owners follow this table. Without subordinate ids, only the first row exists, and nothing is copied.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os
@@ -114,7 +112,7 @@ def sample_owners(path: str) -> list[int]:
     for entry in itertools.islice(files.walk(os.path.realpath(path), into_mounts=False), SAMPLED_FILES):
         try:
             below.add(entry.stat(follow_symlinks=False).st_uid)
-        except (FileNotFoundError, PermissionError):
+        except FileNotFoundError, PermissionError:
             continue  # it was removed meanwhile, or no container can use it
     return [os.stat(path).st_uid, *below]
 
@@ -126,7 +124,7 @@ def may_have_private_files(path: str) -> bool:
     for count, place in enumerate(itertools.chain([top], below)):
         try:
             found = os.lstat(place)
-        except (FileNotFoundError, PermissionError):
+        except FileNotFoundError, PermissionError:
             continue
         needed = stat.S_IROTH | (stat.S_IXOTH if stat.S_ISDIR(found.st_mode) else 0)
         if found.st_uid == 0 and (found.st_mode & needed != needed or count >= SAMPLED_FILES):

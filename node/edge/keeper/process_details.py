@@ -3,8 +3,6 @@
 No file of the container is touched, because a fault may be holding up its data folders.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -6,8 +6,6 @@ which is PID 1, and which reports the program's exit code to the node.
 Sources: crun(1); for the special role of PID 1, pid_namespaces(7).
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -346,7 +344,7 @@ def docker_top_row(process: int) -> dict[str, Any] | None:
         with open(f"/proc/{process}/statm") as file:
             virtual, resident, shared, *_ = (int(pages) for pages in file.read().split())
         user = os.stat(f"/proc/{process}").st_uid
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     fields = rest.split()
     own, own_kernel, children, children_kernel = (int(ticks) for ticks in fields[11:15])
@@ -387,6 +385,6 @@ def has_signal_handler(process: int, number: int) -> bool:
     try:
         with open(f"/proc/{process}/status") as file:
             (mask,) = (int(line.split()[1], 16) for line in file if line.startswith("SigCgt:"))
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
     return bool(mask >> (number - 1) & 1)

@@ -6,8 +6,6 @@ epoll(7) directly: asyncio would cost more than the kernel's own work. Bulk data
 splice(2), without a copy.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl
@@ -188,7 +186,7 @@ class Relay:
         for _ in range(ACCEPTED_MAX):
             try:
                 client, _ = listener.accept()
-            except (BlockingIOError, ConnectionAbortedError):
+            except BlockingIOError, ConnectionAbortedError:
                 return
             except OSError:
                 self._poll.modify(listener, 0)

@@ -1,7 +1,5 @@
 """The keeper's request handlers, one method for each request. Arguments and results travel as JSON."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

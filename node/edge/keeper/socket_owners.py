@@ -1,7 +1,5 @@
 """Finds out whether the sockets of a new TCP connection belong to certain processes (proc(5))."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """Reads the sockets of a network namespace from /proc/net (proc(5))."""
 
-from __future__ import annotations
-
 import ipaddress
 import struct
 from collections.abc import Iterator

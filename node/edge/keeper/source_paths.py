@@ -3,8 +3,6 @@
 The keeper sees all that a container can see. The user may not: a database closes its folder to others.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path
@@ -42,7 +40,7 @@ def kind_of(path: Path | str) -> PathKind:
         if stat.S_ISDIR(mode):
             os.stat(f"{path}/.")  # needs the right to enter it
             return "folder"
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return "missing"
     except PermissionError:
         return "closed"

@@ -3,8 +3,6 @@
 A program that writes a file and then sends a message expects the receiver to find that file.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Container root is the user who starts Shoal. So files in a mounted folder belong
 container gets privileges that this user lacks. Subordinate ids come from /etc/subuid and /etc/subgid.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import pwd

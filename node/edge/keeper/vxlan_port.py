@@ -4,8 +4,6 @@ Docker's VXLAN devices lie in the namespaces of their networks, but their socket
 shows the port, `ip link` shows no device, and a user's own VXLAN devices share the socket.
 """
 
-from __future__ import annotations
-
 import os
 
 from .interfaces import run_ip_batch

@@ -1,7 +1,5 @@
 """Lists the files that a container has written. The caller is chrooted into the container (archives.py)."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """The node's connection to its keeper (node/edge/keeper): sends requests, and receives exit events."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

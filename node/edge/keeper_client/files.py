@@ -1,7 +1,5 @@
 """Writes the files that the keeper mounts into containers, or gives to crun."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from ...errors import Failed

@@ -6,8 +6,6 @@ them and starts the keeper inside.
 Missing system features are detected by trying. The first step that fails determines the error message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Starts a keeper, and connects its containers to the switchboard and, if possible, to the fast path."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Callable

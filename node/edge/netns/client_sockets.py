@@ -1,7 +1,5 @@
 """The kernel's sockets with which a node acts as a client in a real container."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket
@@ -95,7 +93,7 @@ class KernelClientSockets:
     async def _refill(self, kind: SocketKind) -> bool:
         try:
             self._stock[kind] += await self._open_sockets(*kind, BATCH)
-        except (OSError, KeeperError):
+        except OSError, KeeperError:
             return False
         if self._is_closed:
             self.close()

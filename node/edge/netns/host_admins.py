@@ -1,7 +1,5 @@
 """Prepares the host network for the programs that may change it, and for those that capture its packets."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Iterator

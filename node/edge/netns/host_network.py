@@ -8,8 +8,6 @@ That is enough until a program captures packets, or may change the network. Then
 (node/host_kernel).
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -6,8 +6,6 @@ VXLAN devices, a hidden device does that instead (node/edge/keeper/vxlan_port.py
 listens, its port is opened on this machine (node/edge/sockets/host_ports.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """The sockets and wires that lead into the network namespace of a host (node/host_kernel)."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Puts the kernel into the paths of a host's packets, and follows what containers change there."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

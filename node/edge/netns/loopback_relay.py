@@ -1,7 +1,5 @@
 """Carries the frames of a container's diverted loopback (node/edge/keeper/loopback.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

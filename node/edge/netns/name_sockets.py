@@ -1,7 +1,5 @@
 """The sockets of a real container's name server. The keeper opens them inside the container."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress

@@ -5,8 +5,6 @@ desired interfaces, addresses and routes, and announces the addresses. The keepe
 to the namespace. The container's frames reach the switchboard through veth pairs and packet sockets.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

@@ -5,8 +5,6 @@ whole home directory, could do all that this user can do. So these are refused, 
 Paths that mean files of the emulated host do not come from this machine: see host_files.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterable, Iterator, Sequence

@@ -3,8 +3,6 @@
 The result is computed from the container's options and from the files that the node has prepared for it.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Applies clock faults to the kernel's clock of a real container."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -7,8 +7,6 @@ WITHHELD.
 Sources: moby oci/defaults.go, daemon/oci_linux.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

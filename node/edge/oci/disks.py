@@ -3,8 +3,6 @@
 In the code, a "watched" volume is a volume that has such a FUSE mount.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """The files of real containers and volumes. They are on disk; the keeper mounts and archives them."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os
@@ -64,7 +62,7 @@ class VolumeDirectoryManager:
             return await (await self._keeper()).run_request(
                 FileRequestHandlers.measure, directory=volume.source_directory
             )
-        except (Unavailable, KeeperError):
+        except Unavailable, KeeperError:
             return 0
 
 
@@ -116,7 +114,7 @@ class RealContainerFiles:
             FileRequestHandlers.measure, directory=f"{self.directory}/upper"
         )
 
-    async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes, None]:
+    async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes]:
         keeper, place = await self.keeper(), await self._root_file_system_spec()
         if not path and place["machine"]["paths"]:
             # `docker export` has what the image and the container put in /usr, but not the machine's files.

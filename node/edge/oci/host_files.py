@@ -5,8 +5,6 @@ under the container's access limit while it runs. root/ stands for the host's ro
 as /etc/hostname. The host's volumes can be mounted too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Describes limitations: what this machine denies a container, although Docker would allow it."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import shlex
@@ -119,5 +117,5 @@ def _find_foreign_data(folder: Path) -> Path | None:
         # A server may have taken only what is inside, as with PGDATA=data/pgdata.
         entries = [*itertools.islice(folder.glob("[!.]*"), ENTRIES_MAX)]
         return entries[0] if entries and all(map(is_foreign, entries)) else None
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return None  # the keeper will create it, or a container has closed it

@@ -1,7 +1,5 @@
 """Describes this machine, as far as the options of containers depend on it."""
 
-from __future__ import annotations
-
 import os
 import resource
 from collections.abc import Mapping, Sequence

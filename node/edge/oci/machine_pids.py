@@ -3,8 +3,6 @@
 The keeper has a PID namespace of its own, so its numbers name other processes on the machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Sequence

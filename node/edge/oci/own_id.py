@@ -4,8 +4,6 @@ That takes a copy of the image, and changes who owns the container's files. So a
 its user has her uid, and it could not use its mounts otherwise.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

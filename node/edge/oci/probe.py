@@ -1,7 +1,5 @@
 """Runs one real program, to find out what this machine can do."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from pathlib import Path

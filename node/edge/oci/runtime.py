@@ -4,8 +4,6 @@ To start a container, the runtime mounts its files, writes its config.json, and 
 network namespace of the container's sandbox.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

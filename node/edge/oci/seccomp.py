@@ -7,8 +7,6 @@ as it is.
 Sources: moby profiles/seccomp/default.json, seccomp_linux.go (setupSeccomp); runtime-spec, config-linux.md.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ All functions read HostConfig, and raise Failed with the engine's error messages
 Sources: runc libcontainer/configs/validate/validator.go (sysctl), moby daemon/oci_linux.go.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import Any

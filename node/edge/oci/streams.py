@@ -1,7 +1,5 @@
 """Connects a real program's standard streams with its console."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable

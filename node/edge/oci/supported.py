@@ -3,8 +3,6 @@
 Source: moby daemon/daemon_unix.go (verifyPlatformContainerResources).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Controls one real program of a container through the keeper."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import fcntl

@@ -4,8 +4,6 @@ The kernel's stack needs the node's keeper. It starts with the first port if the
 with the first client, so that a port of the routing mesh costs nothing on the hosts where nobody uses it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import socket

@@ -1,7 +1,5 @@
 """The real machine's network namespace on the hosts' LAN, and the relay process that runs in it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

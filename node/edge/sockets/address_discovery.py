@@ -16,8 +16,6 @@ A container that loses its network may come back with another address. Other nod
 old one, so the node must start again (`wait_for_address_change`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket
@@ -112,7 +110,7 @@ def discover_node_name(address: str) -> str:
     """
     try:
         name = str(dns.resolver.resolve_address(address, lifetime=ANSWER_S)[0])
-    except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+    except dns.resolver.NXDOMAIN, dns.resolver.NoAnswer:
         name = socket.gethostname()
     except dns.exception.DNSException as error:
         raise InvalidSetting(

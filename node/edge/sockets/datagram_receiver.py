@@ -1,7 +1,5 @@
 """Reads the datagrams of other nodes from a UDP socket, and delivers them in order."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys
@@ -106,7 +104,7 @@ class DatagramReceiver:
         while len(self._fetched) < FETCHED_MAX:
             try:
                 data, notes, _, source = self._receiver.recvmsg(DATAGRAM_BYTES_MAX, _NOTES_BYTES)
-            except (BlockingIOError, ValueError):  # ValueError: it has been closed
+            except BlockingIOError, ValueError:  # ValueError: it has been closed
                 return
             if self._trusted[source]:
                 # UDP_GRO coalesces datagrams of one flow: all but the last have the same length.

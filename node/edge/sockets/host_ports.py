@@ -5,8 +5,6 @@ emulated network. All hosts share one localhost, so only the first host to open 
 that port has been free for some seconds, whichever other host binds it first takes it over.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """Connects the gateway of the emulated LAN to the real internet, with ordinary sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress

@@ -1,7 +1,5 @@
 """Tells whether this machine is connected to the network of one of its addresses (netdevice(7))."""
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import struct

@@ -9,8 +9,6 @@ header. Both nodes have the same monotonic clock, so a datagram that a fault del
 wait at its receiver.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os
@@ -231,7 +229,7 @@ class UnixSocketLinkListener:
     def _accept_link(self) -> None:
         try:
             link, _ = self._socket.accept()
-        except (BlockingIOError, ConnectionAbortedError):
+        except BlockingIOError, ConnectionAbortedError:
             return
         except OSError:  # out of file descriptors: the socket stays readable, so the loop would spin
             self._loop.remove_reader(self._socket.fileno())
@@ -259,7 +257,7 @@ class UnixSocketLinkListener:
                     source = self._sources[link] = socket.inet_ntoa(socket.inet_aton(str(message, "ascii")))
         except BlockingIOError:
             pass
-        except (OSError, ValueError):  # the peer has gone, or did not begin with its address
+        except OSError, ValueError:  # the peer has gone, or did not begin with its address
             self._close_link(link)
         if datagrams:
             self._arrived(source, datagrams)
@@ -290,5 +288,5 @@ def _parse_datagrams(message: memoryview) -> Iterator[Timed]:
             end = begin + length
             data = bytes(message[begin:end])
             yield super_frame.parse(data, size, ethernet_at=vxlan.HEADER_BYTES) if size else data, due
-    except (MalformedPacket, struct.error):
+    except MalformedPacket, struct.error:
         yield b"", 0.0

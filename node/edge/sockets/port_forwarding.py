@@ -4,8 +4,6 @@ Each client gets its own connection inside the emulated network. For UDP, client
 source address and port.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno
@@ -74,7 +72,7 @@ class TcpForwarder:
         for _ in range(ACCEPTED_MAX):
             try:
                 connection, _ = listening.accept()
-            except (BlockingIOError, ConnectionAbortedError):
+            except BlockingIOError, ConnectionAbortedError:
                 return
             except OSError as error:
                 if error.errno not in TOO_MANY_FILES:
@@ -97,7 +95,7 @@ class TcpForwarder:
             inside = await self._connect(connection.getsockname()[:2])
             with contextlib.closing(inside):
                 await relay(client, inside)
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             client.abort()
         finally:
             client.close()

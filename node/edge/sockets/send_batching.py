@@ -5,8 +5,6 @@ next iteration, and then up to 64 of one socket are sent together. They remain s
 Each flow keeps its order, because it always uses the same socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -7,8 +7,6 @@ Datagrams from other machines are not checked: their sender cannot be verified
 (docs/reference/cluster/machines.md).
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

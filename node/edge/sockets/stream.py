@@ -1,7 +1,5 @@
 """Reads and writes a connected socket of the kernel: a byte stream, or one datagram at a time."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

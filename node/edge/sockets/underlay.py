@@ -19,8 +19,6 @@ would prevent UDP_SEGMENT. Don't Fragment is off, so that an outer network with 
 works.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """Opens a listening unix socket that only its user can connect to."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket
@@ -54,7 +52,7 @@ def _remove_stale_socket(path: Path) -> None:
         probe.settimeout(1.0)
         try:
             probe.connect(str(path))
-        except (ConnectionRefusedError, FileNotFoundError):
+        except ConnectionRefusedError, FileNotFoundError:
             path.unlink(missing_ok=True)
             return
     raise OSError(errno.EADDRINUSE, "another host answers on this socket", str(path))

@@ -5,8 +5,6 @@ call-followers. The node connects to it, and not the other way round, so that a 
 before any container runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path
@@ -90,7 +88,7 @@ class CallReportSender:
                 connecting.setblocking(False)
                 try:
                     connecting.connect(address)
-                except (ConnectionRefusedError, FileNotFoundError):
+                except ConnectionRefusedError, FileNotFoundError:
                     path.unlink(missing_ok=True)
                 else:
                     self._followers[path] = _Follower(connecting.dup(), self._readers)

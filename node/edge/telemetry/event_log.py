@@ -4,8 +4,6 @@ Each event has a level, and is skipped if that is below the log's level. Otherwi
 text or JSON, with a timestamp and the node's name.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ Events go to the log and to the broker. Metrics are read every second for the br
 asks.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -1,7 +1,5 @@
 """The files in a node's directory through which other processes follow its containers' output and calls."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -6,8 +6,6 @@
 Both forms contain the same values: in text, a string that looks like a number has quotes.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping
@@ -66,7 +64,7 @@ def _parse_value(word: str) -> Any:
     """Parse a log field's value as JSON; return the text unchanged if it is not valid JSON."""
     try:
         return json.loads(word)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return word
 
 

@@ -7,8 +7,6 @@ The standard library's rotating handler is not used: after a write to a full dis
 is closed.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import stat

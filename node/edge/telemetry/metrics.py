@@ -3,8 +3,6 @@
 Names follow prometheus.io/docs/practices/naming: base units, and _total after counters.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 from collections.abc import Callable, Iterator, Sequence

@@ -7,8 +7,6 @@ While the broker is unreachable, a node loses nothing but telemetry. After a rec
 node's current state, and then the queued events.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

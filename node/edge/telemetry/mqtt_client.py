@@ -1,7 +1,5 @@
 """Connects to the MQTT broker in the setting `broker`: host:port, or the path of a unix socket."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

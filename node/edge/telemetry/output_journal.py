@@ -8,8 +8,6 @@ The node deletes a file that is no longer locked. It also deletes a file that it
 follower that output is missing.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

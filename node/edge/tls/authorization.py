@@ -5,8 +5,6 @@ InspectionService and LogService accept only client certificates. Before this ch
 callers without a certificate from the right CA.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any

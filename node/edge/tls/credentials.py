@@ -7,8 +7,6 @@
 New connections use new files without a restart; open connections do not change.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -113,7 +111,7 @@ class ReloadingTlsCredentials:
                 files = _read_pem_files(self.directory)
                 if x509.key_matches_certificate(x509.KeyPair(files.certificate, files.key)):
                     self._files = files
-            except (Unavailable, x509.BadCertificate):
+            except Unavailable, x509.BadCertificate:
                 pass  # half written or damaged: keep the former files
         return self._files
 

@@ -5,8 +5,6 @@ section 6.2) or just close, so our own certificate files are then checked for th
 peer's certificate, the ssl module gives the reason.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Sequence
@@ -60,7 +58,7 @@ async def check_tls_handshake(
                 return
             raise Unavailable(f"{address} does not speak TLS, and this side does") from None
         alert = (error.reason or str(error)).lower().replace("_", " ")
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return
     if credentials is None:
         raise Unavailable(

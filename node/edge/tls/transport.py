@@ -3,8 +3,6 @@
 The docker command sends close_notify at the end of its input, and then reads the output (RFC 8446, 6.1).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

@@ -6,8 +6,6 @@ Keys are ECDSA on P-256. Their randomness comes only from the operating system: 
 reproducible must not make its key predictable. Outside this file, everything is PEM.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -288,7 +286,7 @@ def _key_usage(*, signs_certificates: bool) -> x509.KeyUsage:
 def _has_issued_certificate(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return False
     return True
 
@@ -307,7 +305,7 @@ def _parse_certificates(pem: bytes) -> list[x509.Certificate]:
 def _parse_private_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
     try:
         key = serialization.load_pem_private_key(pem, None)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise BadCertificate("this is no private key in PEM form, or it has a password") from None
     if not isinstance(key, ec.EllipticCurvePrivateKey):
         raise BadCertificate("this is no ECDSA key")

@@ -1,7 +1,5 @@
 """Holds the kernel's timestamp of the frame being forwarded: the time at which a container sent it."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass
 

@@ -13,8 +13,6 @@ Long frames come through a second socket, whose ring has few but large slots. Th
 own queue: net.core.rmem_max may limit that to six super-frames.
 """
 
-from __future__ import annotations
-
 import mmap
 import socket
 import struct

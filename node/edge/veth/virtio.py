@@ -9,8 +9,6 @@ before each frame says what is left to do (OASIS virtio 1.2, section 5.1.6):
 +-------+----------+---------------+---------------+---------------+---------------+
 """
 
-from __future__ import annotations
-
 import struct
 
 from ...wire import super_frame

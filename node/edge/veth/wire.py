@@ -9,8 +9,6 @@ The rings of IPv6 cost time and 13 MB, so they are mapped only when the first in
 TCP super-frames stay whole in both directions.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable, Sequence

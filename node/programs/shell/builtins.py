@@ -1,7 +1,5 @@
 """The shell's built-in commands: those that read or change its state."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 

@@ -1,7 +1,5 @@
 """Expands shell words into a command's arguments, and applies its redirections."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from dataclasses import replace

@@ -5,8 +5,6 @@ commands joined by `|`, and may be negated by `!`. A command is a list of words,
 or `for` statement. Any command may be followed by redirections such as `> file` or `2>&1`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

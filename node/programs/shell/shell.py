@@ -4,8 +4,6 @@ It parses the source text and runs each pipeline in turn. Built-in commands run 
 other program runs as a separate asyncio task.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable

@@ -1,7 +1,5 @@
 """The state of a shell, and the exceptions that implement its control flow."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

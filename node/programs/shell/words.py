@@ -3,8 +3,6 @@
 echo "a $b" >x   -->   Word(echo)  Word("a ", $b)  >  Word(x)
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Literal

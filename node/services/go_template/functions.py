@@ -1,7 +1,5 @@
 """The built-in functions of Go templates (text/template/funcs.go). Bad arguments raise ValueError."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from urllib.parse import quote_plus

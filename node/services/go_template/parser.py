@@ -1,7 +1,5 @@
 """Parses a template into a tree (Go: text/template/parse/parse.go)."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections import ChainMap
@@ -302,5 +300,5 @@ def _parse_string(token: Token) -> str:
         return token.text[1:-1].replace("\r", "")
     try:
         return from_bytes(_ESCAPE.sub(unescaped, to_bytes(token.text[1:-1])))
-    except (KeyError, ValueError, OverflowError):
+    except KeyError, ValueError, OverflowError:
         raise TemplateError("invalid syntax", token.at) from None

@@ -1,7 +1,5 @@
 """Formats values as Go's package fmt does. A result over the template size limit raises ValueError."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal

@@ -3,8 +3,6 @@
 A template runs on the node's event loop, so its number of steps, output size and nesting depth are limited.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import ChainMap
 from collections.abc import Iterable, Iterator, Mapping, Sequence

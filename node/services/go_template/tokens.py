@@ -1,7 +1,5 @@
 """Splits a template into text and the tokens of its actions (Go: text/template/parse/lex.go)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A Go string is represented as a Python str. Bytes that are not valid UTF-8 are kept as surrogate escapes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypeAlias

@@ -6,8 +6,6 @@ example, two zones get three of six tasks each, even if one zone has more nodes.
 Source: swarmkit, manager/scheduler (nodeset.go, scheduler.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from heapq import heapify, heappop, heappush
 

@@ -1,7 +1,5 @@
 """The orchestrator's inputs besides the store's records, such as the time and which nodes are down."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Set
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The orchestrator's entry point: decides which tasks to change now, and when to decide again."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Collects the changes of one orchestrator pass into a single store transaction of limited size."""
 
-from __future__ import annotations
-
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Compare, Delete, Put, Transaction
 
 from ...model.service import ServiceRecord, TaskRecord

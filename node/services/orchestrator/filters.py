@@ -4,8 +4,6 @@ Docker's check for plugins is left out, because nodes do not report their plugin
 manager/scheduler (filter.go, pipeline.go).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 

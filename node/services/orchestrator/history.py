@@ -3,8 +3,6 @@
 Source: swarmkit, manager/orchestrator/taskreaper.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from .draft import PendingTaskChanges

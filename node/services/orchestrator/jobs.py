@@ -4,8 +4,6 @@ Every update begins a new iteration, in which all tasks run again.
 Source: swarmkit, manager/orchestrator/jobs.
 """
 
-from __future__ import annotations
-
 from ...model.service import TaskRecord
 from .plan import ServiceTaskPlanner, Slot
 from .restarts import may_restart

@@ -1,7 +1,5 @@
 """Accounts for the resources that the tasks on a node use."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """The orchestrator's view of which nodes can run tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 from ...model.member import NodeRecord

@@ -4,8 +4,6 @@ Timestamps in the records come from many clocks, so they cannot give durations. 
 changes, so a new leader also knows how long a node has been down or a task has run.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Set
 

@@ -3,8 +3,6 @@
 Source: swarmkit, manager/orchestrator/global.
 """
 
-from __future__ import annotations
-
 from .plan import ServiceTaskPlanner
 from .restarts import tasks_occupying_slot
 

@@ -1,7 +1,5 @@
 """The orchestrator's working copy of one service: its tasks by slot, and the pending changes to them."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...model.choices import generate_replayable_id

@@ -3,8 +3,6 @@
 Source: swarmkit, manager/orchestrator/replicated (services.go, slot.go).
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable

@@ -7,8 +7,6 @@ has stopped.
 Source: swarmkit, manager/orchestrator/restart/restart.go, and constraintenforcer.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...model.service import TaskRecord, TaskState, TaskStatus

@@ -7,8 +7,6 @@ The tasks are marked while no node runs. A replacement inherits the mark (plan.p
 and removes it (scheduler.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Set
 
 from msgspec.structs import replace

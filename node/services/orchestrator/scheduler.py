@@ -3,8 +3,6 @@
 Source: swarmkit, manager/scheduler/scheduler.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Small predicates and helpers for tasks."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from ...model import times

@@ -1,7 +1,5 @@
 """Decides whether a task still matches its service's spec."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...model.member import NodeRecord

@@ -1,7 +1,5 @@
 """The configuration of a rolling update or rollback, and which task failures count against it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import pairwise
 

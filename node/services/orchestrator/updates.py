@@ -8,8 +8,6 @@ passed. After the last slot, failures are monitored for a while longer. An updat
 the tasks and in the service's update status. Source: swarmkit, manager/orchestrator/update/updater.go.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

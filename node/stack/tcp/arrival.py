@@ -3,8 +3,6 @@
 The steps are: check the sequence number; handle RST, SYN, ACK, payload and FIN; then send any pending data.
 """
 
-from __future__ import annotations
-
 import errno
 
 from ...wire.tcp import ACK, FIN, PSH, RST, SYN, Segment

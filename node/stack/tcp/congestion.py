@@ -4,8 +4,6 @@ The congestion window grows exponentially at first, and then linearly. Three dup
 retransmission timeout resets it to one segment.
 """
 
-from __future__ import annotations
-
 INITIAL_SEGMENTS = 10
 """The initial congestion window in segments (RFC 6928)."""
 WINDOW_BYTES_MAX = 1 << 22

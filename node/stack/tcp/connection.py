@@ -4,8 +4,6 @@ The states are those of the standard TCP state machine (state.py). arrival.py pr
 Errors are the errno values that a program sees.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 

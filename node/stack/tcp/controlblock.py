@@ -1,7 +1,5 @@
 """The transmission control block: a TCP connection's send and receive state (RFC 9293 section 3.3.1)."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 

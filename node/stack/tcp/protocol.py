@@ -3,8 +3,6 @@
 A SYN for a listening port creates a connection. Any other segment without a connection is answered with RST.
 """
 
-from __future__ import annotations
-
 import errno
 import heapq
 import random

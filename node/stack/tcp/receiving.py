@@ -1,7 +1,5 @@
 """The receiving half of a TCP connection: reorders and buffers data, and advertises a receive window."""
 
-from __future__ import annotations
-
 from bisect import insort
 
 BUFFER_BYTES = 131_072

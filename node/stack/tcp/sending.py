@@ -4,8 +4,6 @@ The data in flight is limited by the peer's receive window and by the congestion
 retransmission, zero-window probes and the connection's timeout (RFC 6298, RFC 9293 section 3.8.6.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from .congestion import NewReno, RtoEstimator

@@ -1,7 +1,5 @@
 """The states of a TCP connection (RFC 9293 section 3.3.2)."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

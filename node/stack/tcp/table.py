@@ -4,8 +4,6 @@ Binding follows Linux with SO_REUSEADDR, which servers set: a port is in use whi
 not while old connections on it are closing.
 """
 
-from __future__ import annotations
-
 import errno
 import random
 from collections import deque

@@ -1,7 +1,5 @@
 """Round-robin scheduling over a service's tasks in one network (Linux: net/netfilter/ipvs/ip_vs_rr.c)."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from ...model.failpoint import Failpoint, no_fault

@@ -6,8 +6,6 @@ direction, keyed by the five-tuple. Packets are rewritten as raw bytes, because 
 takes five times as long.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ client reaches its limit, idle connections are evicted, but never an established
 early_drop and gc_worker in net/netfilter/nf_conntrack_core.c).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from operator import attrgetter
 from typing import Generic, Protocol, TypeVar

@@ -4,8 +4,6 @@ A TCP or UDP flow consists of source and destination address and port. For a pin
 takes the place of both ports. An ICMP error belongs to the flow of the packet that it quotes.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ...wire import icmp, ip, ipv4

@@ -5,8 +5,6 @@ closed", any other FIN "closing", and an RST "ended". The timeouts are those of 
 (net/netfilter/ipvs/ip_vs_proto_tcp.c, ip_vs_proto_udp.c).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...wire.tcp import FIN, RST, SYN

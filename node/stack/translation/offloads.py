@@ -3,8 +3,6 @@
 The translator still sees every SYN, FIN and RST of such an "offloaded" connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 

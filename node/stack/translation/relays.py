@@ -3,8 +3,6 @@
 The proxy sends from its own sockets, so faults need this map to find the container that sent the data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Checksums are updated incrementally (RFC 1624), so that a corrupt packet stays detectably corrupt.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...wire import icmp, ip, ipv4, tcp, udp

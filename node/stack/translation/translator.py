@@ -5,8 +5,6 @@ hooks prerouting and postrouting (net/netfilter/nf_nat_core.c). The NAT table ha
 of a connection, so replies are translated back.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

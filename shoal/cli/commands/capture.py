@@ -1,7 +1,5 @@
 """shoal capture: writes the packets of a cluster to a pcapng file."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

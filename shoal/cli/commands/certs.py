@@ -1,7 +1,5 @@
 """shoal certs: creates and lists the TLS certificates for a swarm on several machines."""
 
-from __future__ import annotations
-
 import math
 import time
 from functools import partial

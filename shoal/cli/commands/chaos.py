@@ -3,8 +3,6 @@
 Most subcommands are generated from the classes that define the faults of scenario files (FAULT_STEPS).
 """
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -3,8 +3,6 @@
 Most other subcommands are generated from the scenario schema. `partition` is hand-written in chaos.py.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """shoal completion: prints the script for tab completion."""
 
-from __future__ import annotations
-
 import click
 from click.shell_completion import get_completion_class
 

@@ -1,7 +1,5 @@
 """shoal connect: registers a swarm on other machines as a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

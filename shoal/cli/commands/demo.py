@@ -1,7 +1,5 @@
 """shoal demo: a guided tour of Shoal's features, which also verifies that each of them works."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

@@ -1,7 +1,5 @@
 """shoal doctor: runs the checks of shoal/cli/doctor.py and prints their results."""
 
-from __future__ import annotations
-
 import click
 
 from shoal.cli.output import json_option, print_json

@@ -1,7 +1,5 @@
 """shoal down: stops clusters and deletes their files."""
 
-from __future__ import annotations
-
 import shlex
 
 import click

@@ -1,7 +1,5 @@
 """shoal drops: shows the nodes' counters of dropped packets."""
 
-from __future__ import annotations
-
 import click
 
 from shoal.cli.fault_injection import running_nodes

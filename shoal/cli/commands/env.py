@@ -1,7 +1,5 @@
 """shoal env: prints the shell variables that point docker at a node."""
 
-from __future__ import annotations
-
 import shlex
 
 import click

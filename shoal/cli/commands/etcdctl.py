@@ -1,7 +1,5 @@
 """shoal etcdctl: execs etcdctl with a cluster's endpoints and certificates."""
 
-from __future__ import annotations
-
 import os
 
 import click

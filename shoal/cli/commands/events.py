@@ -1,7 +1,5 @@
 """shoal events: shows the events that nodes publish over MQTT."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import aclosing, suppress

@@ -1,7 +1,5 @@
 """shoal grade: grades the lab submissions of a class."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """shoal incident: lists, explains and plays failures that real swarms had."""
 
-from __future__ import annotations
-
 import shutil
 import textwrap
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """shoal judge: checks a saved run or a Jepsen history."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 
@@ -84,7 +82,7 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool,
     except BadHistory as error:
         print_error(escape_surrogates(str(error)))
         return 2
-    except (MemoryError, RecursionError):
+    except MemoryError, RecursionError:
         print_error(f"{path} is too large for the memory, or nested too deeply: judge a smaller history")
         return 2
     except OSError as error:

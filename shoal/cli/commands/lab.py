@@ -1,7 +1,5 @@
 """shoal lab: starts, checks and replays labs for students, and verifies them for teachers."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shlex

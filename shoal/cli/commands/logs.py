@@ -1,7 +1,5 @@
 """shoal logs: shows the logs of nodes, or sets their log level."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator

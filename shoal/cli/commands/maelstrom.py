@@ -1,7 +1,5 @@
 """shoal maelstrom: tests programs that speak Maelstrom's protocol, with Maelstrom's options."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """shoal metrics: prints a node's metrics, or a Prometheus configuration for the cluster."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import click

@@ -1,7 +1,5 @@
 """shoal mqtt: a small client for a cluster's MQTT broker."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

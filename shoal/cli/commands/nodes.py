@@ -1,7 +1,5 @@
 """shoal kill, pause, resume and restart: the lifecycle of a host, or of the hosts of a site."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable

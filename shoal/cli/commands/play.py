@@ -1,7 +1,5 @@
 """shoal play: plays a scenario on a live cluster."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """shoal ps: lists the containers of all nodes."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 

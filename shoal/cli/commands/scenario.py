@@ -1,7 +1,5 @@
 """shoal scenario: validates scenario files, and lists their schema, steps and invariants."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from pathlib import Path

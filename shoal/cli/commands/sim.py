@@ -1,7 +1,5 @@
 """shoal sim: plays a scenario on virtual time, with one seed or many."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Any

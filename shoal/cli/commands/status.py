@@ -1,7 +1,5 @@
 """shoal status: shows the nodes, services and open ports of a cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

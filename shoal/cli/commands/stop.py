@@ -1,7 +1,5 @@
 """shoal stop: stops clusters, and keeps their data."""
 
-from __future__ import annotations
-
 import click
 
 from shoal.cli.output import name_option, print_error

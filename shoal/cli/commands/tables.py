@@ -1,7 +1,5 @@
 """shoal tables: shows a node's forwarding, neighbor and load balancer tables."""
 
-from __future__ import annotations
-
 import click
 import msgspec
 

@@ -1,7 +1,5 @@
 """shoal trace: shows the path of one ping or TCP connection (shoal/cli/packet_trace.py)."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 

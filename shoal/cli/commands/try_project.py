@@ -1,7 +1,5 @@
 """shoal try: finds out which faults break a Compose project."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """shoal up: starts, resumes or grows a live or simulated cluster."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 import time
@@ -312,7 +310,7 @@ def _run_in_foreground(cluster: Cluster) -> None:
             while is_process_alive(cluster.supervisor):
                 time.sleep(1.0)
                 live.update(render_status(gather_status(cluster.name)))
-    except (KeyboardInterrupt, OSError):
+    except KeyboardInterrupt, OSError:
         pass  # OSError: the terminal has been closed
     except ClusterError:
         if load(cluster.name) is not None:

@@ -1,7 +1,5 @@
 """shoal wait, save and rewind: control the virtual time of a simulated cluster."""
 
-from __future__ import annotations
-
 import time
 
 import click

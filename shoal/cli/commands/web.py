@@ -1,7 +1,5 @@
 """shoal web: serves the web page for a cluster or a simulated run."""
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Any

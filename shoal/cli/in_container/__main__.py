@@ -9,8 +9,6 @@ environment variables configure it:
     PORTS             the ports that the cluster's containers can publish
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
@@ -98,7 +96,7 @@ async def _start_or_resume_own_hosts(nodes: str) -> None:
         kept = find_resumable_cluster(DEFAULT_CLUSTER)
         keeps_size = kept and (kept.is_simulated or (nodes.isdecimal() and int(nodes) <= len(kept.nodes)))
         await _run_shoal("up", "--detach", *(() if keeps_size else ("--nodes", nodes)))
-    except (ClusterError, subprocess.CalledProcessError):  # the user needs the console to repair that
+    except ClusterError, subprocess.CalledProcessError:  # the user needs the console to repair that
         print(
             f'Warning: the cluster has not resumed. "{suggested_command("up -d")}" says why', file=sys.stderr
         )

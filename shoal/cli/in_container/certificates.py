@@ -4,8 +4,6 @@ They are signed by a separate CA, because `shoal down` deletes a cluster's CA, a
 the user has copied out of the container must stay valid.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

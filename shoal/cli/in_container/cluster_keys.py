@@ -5,8 +5,6 @@ network, and a host that returns needs neither the CA nor the console. The subne
 network, and then the console starts again, too.
 """
 
-from __future__ import annotations
-
 import secrets
 import shutil
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Makes the hosts' containers the console's cluster "default", for `shoal up`, `down` and `lab start`."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

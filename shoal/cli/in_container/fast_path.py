@@ -1,7 +1,5 @@
 """Runs the service fast-path of compose.yaml. Its socket lies in the volume that the hosts share."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from pathlib import Path

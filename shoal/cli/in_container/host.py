@@ -1,7 +1,5 @@
 """Starts the node in the container of one host, with the name, files and certificate that belong to it."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

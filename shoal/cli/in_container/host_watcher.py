@@ -4,8 +4,6 @@ Docker's name server knows the hosts before they join. But `docker network conne
 common name, so the addresses that the cluster knows count as well.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 
@@ -68,7 +66,7 @@ class HostWatcher:
                 while True:
                     try:
                         status = await client.fetch_status()
-                    except (NodeUnreachable, NodeError):
+                    except NodeUnreachable, NodeError:
                         status = None  # it starts, or a fault has hit it
                     self._statuses[address] = status
                     ports = status.open_ports if status is not None and self._opens_ports else ()
@@ -83,5 +81,5 @@ class HostWatcher:
 def _addresses_of_running_hosts() -> set[str]:
     try:
         return set(socket.gethostbyname_ex(HOSTS_NAME)[2])
-    except (socket.gaierror, socket.herror):  # it asks twice, and the last host can stop in between
+    except socket.gaierror, socket.herror:  # it asks twice, and the last host can stop in between
         return set()  # the name exists only while a host runs

@@ -1,7 +1,5 @@
 """The names, paths and addresses on which compose.yaml, the console and the hosts agree."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Network
 from pathlib import Path
 

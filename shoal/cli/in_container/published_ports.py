@@ -4,8 +4,6 @@ A port is open only while a host publishes it, so clusters inside the console ca
 cluster of `shoal up`, the host that has published it first gets the connections.
 """
 
-from __future__ import annotations
-
 import errno
 import sys
 from collections.abc import Set

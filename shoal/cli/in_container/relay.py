@@ -5,8 +5,6 @@ TCP connections are forwarded to the same port of 127.0.0.1, and TLS connections
 that node's unix socket.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

@@ -1,7 +1,5 @@
 """Prepares what belongs to the user in the console: her folder, her home, and her Python packages."""
 
-from __future__ import annotations
-
 import os
 import sysconfig
 import venv

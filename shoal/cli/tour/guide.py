@@ -1,7 +1,5 @@
 """Prints the titles, commands and results of the guided tour, and counts its checks."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import textwrap

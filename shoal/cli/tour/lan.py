@@ -1,7 +1,5 @@
 """A part of the tour: macvlan containers in a VLAN of the hosts' LAN."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from shoal.cli.node_calls import call_node

@@ -1,7 +1,5 @@
 """A part of the tour: a plugin creates a network, which keeps working after the plugin stops."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """A part of the tour: a published port, and address translation."""
 
-from __future__ import annotations
-
 from http.client import HTTPException
 from urllib.request import ProxyHandler, build_opener
 

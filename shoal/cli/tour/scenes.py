@@ -1,7 +1,5 @@
 """The parts of the guided tour, in their order."""
 
-from __future__ import annotations
-
 import math
 import platform
 import time

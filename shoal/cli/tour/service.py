@@ -1,7 +1,5 @@
 """A part of the tour: a service whose published port is open on every host."""
 
-from __future__ import annotations
-
 from shoal.cli.tour.guide import Tour
 from shoal.cli.tour.ports import fetch_body_or_error_text
 

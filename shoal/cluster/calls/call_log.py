@@ -1,7 +1,5 @@
 """Builds the log of calls from the reports of the nodes (node/chaos/calls/reports.py)."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Hashable, Mapping, Sequence

@@ -3,8 +3,6 @@
 The log shows what the caller has seen, so it includes the effects of faults. An entry is updated in place.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Fills a log of calls from the nodes of a live cluster (node/edge/telemetry/call_reports.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Puts the hops that several nodes have captured in one order, and on one clock."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Collection, Mapping
 

@@ -1,7 +1,5 @@
 """Finds the faults that have lost a traced packet, among all that have hit packets meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

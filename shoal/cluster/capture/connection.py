@@ -1,7 +1,5 @@
 """Reads one connection from linked hops: the path of its first packet, the answer, and what is missing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import groupby, takewhile
 

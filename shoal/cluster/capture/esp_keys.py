@@ -1,7 +1,5 @@
 """Writes the keys of a capture's ESP packets as rows of Wireshark's table esp_sa."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Defines a hop, which is one packet at one place, and the header fields that tell packets apart."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum, auto

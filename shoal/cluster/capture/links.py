@@ -3,8 +3,6 @@
 A link drops a packet after its last hop has been recorded, so only the link's counters show that.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 

@@ -6,8 +6,6 @@ If too many packets are waiting, reading pauses; the nodes then leave packets ou
 If a node dies, its packets are missing until it is back. The file is always complete and readable.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

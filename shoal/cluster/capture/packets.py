@@ -7,8 +7,6 @@ The outer headers of tunneled frames are reconstructed: the MAC addresses from t
 source port from a hash of the inner flow (RFC 7348). An ESP packet gets an IPv4 header with protocol 50.
 """
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass, replace
 from operator import attrgetter

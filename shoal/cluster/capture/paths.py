@@ -9,8 +9,6 @@ A hop follows another only where a node has recorded the way between them:
 On such a way, a packet is known by its PacketId, and repetitions by their order. Times decide nothing.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field

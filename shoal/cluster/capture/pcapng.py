@@ -9,8 +9,6 @@
 We do not use python-pcapng: it has been unmaintained since 2022, and is a hundred times slower.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Finds the ping or connection of `shoal trace` among all hops, with the ARP that its packets needed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Each row below shows what happened to the packet, and the information that expla
     dropped         the reason for the drop, such as a firewall rule
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from shoal.cluster.capture.hops import HOST, Hop

@@ -4,8 +4,6 @@ Each interface is written as soon as a node reports it. Node events, such as fau
 a pseudo-interface, "node-1 events".
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Writes a capture to a file, or to a pipe whose reader may be slow or exit."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import stat

@@ -4,8 +4,6 @@ A new log or segment beside the user's unchanged data would be replayed into it 
 know no programs. They go by what has happened to her files, and by the names and owners of the new ones.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

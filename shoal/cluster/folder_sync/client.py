@@ -1,7 +1,5 @@
 """Starts the process that keeps the private copies of a run in step, and sends it requests."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

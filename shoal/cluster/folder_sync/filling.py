@@ -1,7 +1,5 @@
 """Makes the private copy of a path, and in the end reduces it to what containers have changed."""
 
-from __future__ import annotations
-
 import collections
 import os
 import stat

@@ -3,8 +3,6 @@
 Each path is compared with its state on both sides at the last look, so events only say where to look.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import stat
@@ -281,7 +279,7 @@ class SyncedFolder:
             if real is not None:
                 self._put_into_copy(path, real, was_same_inode=is_same_inode(old_real, real))
             self.seen[path] = real, self.copy.entry(path)
-        except (FileNotFoundError, FileExistsError, NotADirectoryError):
+        except FileNotFoundError, FileExistsError, NotADirectoryError:
             self.seen[path] = old_real, copy  # one side has changed again, so another event comes
         except PermissionError:
             self.seen[path] = real, copy  # containers could not read it either

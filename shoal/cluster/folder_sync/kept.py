@@ -1,7 +1,5 @@
 """Keeps the private copies of recent runs beside the clusters, and deletes those of older runs."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import secrets

@@ -4,8 +4,6 @@ Each line of stdin names a method of `SyncServer` with its arguments, and gets a
 At the end of stdin, as when Shoal is killed, the process still passes on the last files.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import select

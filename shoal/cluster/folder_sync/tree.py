@@ -1,7 +1,5 @@
 """Reads and changes the files below one folder. No symlink is followed, since containers can make any."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Learns from the kernel which paths of a folder and of its copy have changed, or have been read."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator
 from contextlib import suppress

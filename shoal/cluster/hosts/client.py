@@ -1,7 +1,5 @@
 """Calls a host on another machine, through its operator port (protocol.py)."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

@@ -5,8 +5,6 @@ Each call to a host is a reading of its clock, which was taken between the reque
 a judge never takes the order of two events from an error of the translation.
 """
 
-from __future__ import annotations
-
 import bisect
 import threading
 import time

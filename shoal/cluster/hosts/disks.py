@@ -1,7 +1,5 @@
 """Injects faults into the data folders of one node of this machine (see node/edge/keeper/disk/)."""
 
-from __future__ import annotations
-
 import itertools
 import shutil
 import time

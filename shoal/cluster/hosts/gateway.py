@@ -7,8 +7,6 @@ brings cluster.json up to date (gateway_client.py).
     python -m shoal.cluster.hosts.gateway NAME DESCRIPTOR
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

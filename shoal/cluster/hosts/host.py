@@ -1,7 +1,5 @@
 """Gives a command a host to operate, wherever the host runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field

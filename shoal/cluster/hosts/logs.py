@@ -1,7 +1,5 @@
 """Reads what one node of this machine says about itself: its log and its metrics."""
 
-from __future__ import annotations
-
 import base64
 
 from shoal.cluster.log_files import NodeLogFollower

@@ -1,7 +1,5 @@
 """Checks whether the machine of a host has what a scenario needs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

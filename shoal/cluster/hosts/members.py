@@ -4,8 +4,6 @@ etcd names the nodes and their addresses. Each host is then asked itself, becaus
 off from etcd still runs, and must be healed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 
@@ -119,5 +117,5 @@ async def _answers_grpc(config: NodeConfig, timeout_s: float) -> bool:
     try:
         async with connect_node(config, timeout_s) as client:
             return (await client.fetch_status()).name == config.name
-    except (NodeUnreachable, NodeError):
+    except NodeUnreachable, NodeError:
         return False

@@ -4,8 +4,6 @@ Both last across the node's restarts, because the node finds the requests as fil
 (node/edge/telemetry/output_journal.py and call_reports.py).
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import secrets

@@ -1,7 +1,5 @@
 """Kills, freezes, resumes and restarts one node of this machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Literal

@@ -6,8 +6,6 @@ Engine API. gRPC would need a second port for that, and does not tell when a cal
 is when its journal and its crash points must go.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

@@ -4,8 +4,6 @@ Half-closes are relayed too: `docker run -i` half-closes to signal EOF on stdin,
 Inside TLS, close_notify is a half-close, and a TCP FIN says that the client is gone.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import select

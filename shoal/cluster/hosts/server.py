@@ -3,8 +3,6 @@
 `python -m shoal.cluster.hosts.server NAME NODE=DESCRIPTOR...` serves nodes of the local cluster NAME.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

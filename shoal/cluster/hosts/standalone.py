@@ -8,8 +8,6 @@ forking safe. It ends with the node's exit code, unless an operator has ended th
 still see a crash, and restart the host.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

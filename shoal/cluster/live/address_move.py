@@ -8,8 +8,6 @@ etcd changes a member's address only while a majority runs at the former address
 now. So the members meet in a network namespace of their own, in which all addresses are free.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ unix socket that only its owner can open. The broker keeps nothing on disk. It r
 it only carries telemetry.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -3,8 +3,6 @@
 A binary that Shoal has downloaded is linked into the cluster's directory, because the cache may be emptied.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

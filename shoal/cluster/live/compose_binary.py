@@ -1,7 +1,5 @@
 """Finds a recent enough Docker Compose, and downloads the distribution's package if none is installed."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
@@ -122,7 +120,7 @@ def _can_read_project(command: Command) -> bool:
             deadline = timeouts.Deadline(what=" ".join(command))
             done = timeouts.run([*command, *options, "config", "--format", "json"], deadline)
             model = json.loads(done.stdout)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return False
     return done.returncode == 0 and isinstance(model, dict) and "services" in model
 

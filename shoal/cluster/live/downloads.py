@@ -1,7 +1,5 @@
 """Downloads the distribution's package of a program such as etcd, and unpacks it in the user's cache."""
 
-from __future__ import annotations
-
 import platform
 import sys
 import tempfile

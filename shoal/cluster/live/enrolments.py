@@ -3,8 +3,6 @@
 All functions raise StoreError, and UndecodableRecord.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

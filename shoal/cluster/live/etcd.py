@@ -3,8 +3,6 @@
 If etcd exits before it is ready, the error message includes the last lines of its log.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -245,7 +243,7 @@ async def is_healthy(member: EtcdMember) -> bool:
                 return b'"health":"true"' in await reader.read(HEALTH_BYTES_MAX)
             finally:
                 writer.close()
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return False
 
 

@@ -8,8 +8,6 @@ Existing data narrows the choice. etcd upgrades its data by one minor version at
 version can open it afterwards (etcd.io, "Upgrading etcd clusters and applications").
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable, Iterable, Iterator

@@ -4,8 +4,6 @@ etcd 3.4 and 3.5 have no version file, so this module searches their database an
 version entry. The search patterns contain control characters, so they cannot match Shoal's own JSON values.
 """
 
-from __future__ import annotations
-
 import mmap
 import re
 from pathlib import Path

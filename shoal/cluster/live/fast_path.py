@@ -1,7 +1,5 @@
 """Starts the fast path's process (node/edge/fast_path), and notifies it when a node is frozen."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

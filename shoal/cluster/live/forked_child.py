@@ -1,7 +1,5 @@
 """Runs a forked child of the supervisor, such as the fast path's process."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Asks the kernel whether a node is waiting for work. That costs far less CPU time than asking the node."""
 
-from __future__ import annotations
-
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
 
 EPOLL_WAIT = b"ep_poll", b"do_epoll_wait"
@@ -29,6 +27,6 @@ class IdleNodeCheck:
             with open(f"/proc/{pid}/wchan", "rb", buffering=0) as file:
                 if file.read(64).partition(b".")[0] in EPOLL_WAIT:  # compilers add suffixes
                     self._idle_pids[node] = pid
-        except (OSError, ClusterError):
+        except OSError, ClusterError:
             return False
         return node in self._idle_pids

@@ -4,8 +4,6 @@ etcd renews all leases when it starts, so the dead nodes would stay members, and
 more than a minute. So all leases are revoked. Then each task is marked to return to its node.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Callable

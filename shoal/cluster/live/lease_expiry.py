@@ -4,8 +4,6 @@ The cluster's supervisor forks a child process for each such node. It cannot cal
 is unsafe once a process has opened a gRPC channel.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
@@ -79,7 +77,7 @@ class DeadNodeLeaseRevoker:
         for path in paths:
             try:
                 notes[path] = msgspec.json.decode(path.read_bytes(), type=prepared(LeaseRevocationInfo))
-            except (OSError, msgspec.DecodeError):  # the node was writing or deleting it, so no key has it
+            except OSError, msgspec.DecodeError:  # the node was writing or deleting it, so no key has it
                 path.unlink(missing_ok=True)
         for path, note in sorted(notes.items(), key=lambda item: item[1].ttl_s):
             while not node_processes.is_node_alive_and_unfrozen(process, config):

@@ -4,8 +4,6 @@ The container processes are descendants of the node's keeper. The keeper normall
 node's main process closes, but a frozen keeper cannot notice that, and must be killed too.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Most clusters are only used from their own machine, and so never pay for the server (hosts/server.py).
 """
 
-from __future__ import annotations
-
 import selectors
 import socket
 import subprocess

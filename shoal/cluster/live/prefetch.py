@@ -3,8 +3,6 @@
 A failed download is reported but is not fatal: if Shoal needs the program later, it says what to install.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -3,8 +3,6 @@
 A child that keeps ending, as etcd does on a full disk, is tried again for ever, with growing pauses.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Keeps the processes running that a cluster has beside its nodes, such as etcd and the MQTT broker."""
 
-from __future__ import annotations
-
 import selectors
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Runs a step of a cluster's start in a child process: a supervisor that has used gRPC cannot fork."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Reports the progress of a cluster's start to the command that waits for it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 

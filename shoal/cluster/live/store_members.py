@@ -4,8 +4,6 @@ A killed member restarts with its old data after a given time. Meanwhile the oth
 within half a second, if they have a quorum.
 """
 
-from __future__ import annotations
-
 import time
 from functools import partial
 

@@ -12,8 +12,6 @@ SIGTERM stops the cluster as `shoal stop` does. After SIGINT, containers get onl
 If this process dies, the nodes keep running; `shoal down` finds them by the record or by their environment.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

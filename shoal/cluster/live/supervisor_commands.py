@@ -8,8 +8,6 @@ Each row below shows an example request and its response:
 Reads are non-blocking, so a slow client delays nobody else. No input can crash the supervisor.
 """
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket

@@ -3,8 +3,6 @@
 Each etcd is a child of the supervisor, so it outlives the node that requested it.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """Finds the version of an installed program by running it with --version."""
 
-from __future__ import annotations
-
 import os
 import re
 import tempfile

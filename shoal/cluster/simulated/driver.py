@@ -11,8 +11,6 @@ Time stops at the instant a client gets what it was waiting for. So consecutive 
 times, however fast or busy the machine is.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

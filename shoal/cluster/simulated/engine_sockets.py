@@ -1,7 +1,5 @@
 """Proxies the requests of real clients to the Engine API of a simulated node."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator
 from dataclasses import replace
@@ -85,7 +83,7 @@ class _DockerClientRelay:
         if self.number in self._driver.clients and self.number in self._driver.simulation.exchanges:
             self._driver.apply_and_record_input(client_input)
 
-    async def response_chunks(self) -> AsyncGenerator[bytes, None]:
+    async def response_chunks(self) -> AsyncGenerator[bytes]:
         """Yield the chunks of the response body, and let the simulation send more once they are consumed."""
         while (output := await self.outputs.get()) is not StreamControlSignal.END:
             if isinstance(output, bytes):

@@ -1,7 +1,5 @@
 """Serves a real client's request inside a simulated node, and reports whether virtual time must advance."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable

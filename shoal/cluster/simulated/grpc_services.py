@@ -1,7 +1,5 @@
 """Offers the gRPC services of a simulated node on a unix socket: for `shoal chaos`, `trace` and others."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Starts a simulated cluster, and finds its checkpoints ("moments"). This runs in the `shoal` command."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.advice.suggestions import suggested_command

@@ -3,8 +3,6 @@
 The recording names each version of a file by its digest. The contents lie in a folder of the cluster.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

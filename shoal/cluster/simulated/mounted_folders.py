@@ -5,8 +5,6 @@ end cannot get another mount. So their copies get her files back, and from then 
 Until then, the copies hold the files as they were when the recording was made (mount_history.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path

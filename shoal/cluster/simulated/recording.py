@@ -5,8 +5,6 @@ Between them are the results: the statuses of responses, and the ids, addresses 
 Further lines say what the mounted paths of the user have held.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Literal

@@ -6,8 +6,6 @@ recorded values, and delays each input until the results recorded before it have
 also differs from the recording, the replay fails.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -6,8 +6,6 @@ example until a client has its response. Both collect the output for the clients
 It does no I/O. Call its methods from a thread in which no other event loop runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import Callable, Coroutine, Iterable

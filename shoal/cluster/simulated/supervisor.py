@@ -8,8 +8,6 @@ Its files are those of a live cluster (shoal/cluster/record.py), and these:
     node-1/rpc.sock     the node's gRPC services
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """Attaches to a stream of a live node, such as that of a `docker exec`, through the node's unix socket."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import cast

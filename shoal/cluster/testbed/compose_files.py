@@ -3,8 +3,6 @@
 For a folder, Compose runs there without --file, and so finds its files and variables by its own rules.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

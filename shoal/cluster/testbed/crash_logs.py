@@ -1,7 +1,5 @@
 """Detects crashes in the nodes of a live cluster from their logs, which survive when a node is killed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Injects crash points and power failures into a container's data folders, and reports the lost writes."""
 
-from __future__ import annotations
-
 import asyncio
 import posixpath
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Injects faults into the data folders of a live cluster, and finds out what a power failure did to them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

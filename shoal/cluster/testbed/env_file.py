@@ -3,8 +3,6 @@
 Compose reads only UTF-8, with lines that end with LF or CRLF, so any other env file is converted.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence

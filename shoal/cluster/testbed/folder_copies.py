@@ -1,7 +1,5 @@
 """Collects the data folders that the containers of a live cluster find when they start, for `--keep`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

@@ -1,7 +1,5 @@
 """Injects faults into one live node, and tracks them until they expire or are healed."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Handles Ctrl-C and termination signals so that they stop a live run, but never interrupt its cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import signal

@@ -1,7 +1,5 @@
 """Calls the nodes of a testbed, and keeps waiting for one that is running but short of CPU time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 
@@ -31,7 +29,7 @@ async def wait_until_node_answers(node: str, client: NodeClient) -> None:
     while True:
         try:
             await client.fetch_status()
-        except (NodeUnreachable, NodeError):
+        except NodeUnreachable, NodeError:
             if deadline.is_over():
                 raise TimedOut(f"{node} has started, but does not answer") from None
             await asyncio.sleep(POLL_S)
@@ -43,7 +41,7 @@ async def read_delays(client: NodeClient | None) -> DelayTotals | None:
     """Return a node's sums over delayed packets; None if it is down, or does not answer."""
     try:
         return None if client is None else (await client.fetch_status()).delays
-    except (NodeUnreachable, NodeError):
+    except NodeUnreachable, NodeError:
         return None
 
 

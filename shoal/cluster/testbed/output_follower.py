@@ -5,8 +5,6 @@ its node. So before a node is killed or frozen, its containers are stopped and i
 node dies in any other way, the logs of its running containers have a gap.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

@@ -5,8 +5,6 @@ scenario's measurements unaffected, the capture sees only the packets that pass 
 include those that faults apply to. An overloaded node skips packets, and reports that it did.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import deque

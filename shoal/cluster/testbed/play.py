@@ -1,7 +1,5 @@
 """Plays a scenario on a live cluster, in real time. The cluster is running already, or started for it."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Any

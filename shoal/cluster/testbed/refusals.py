@@ -1,7 +1,5 @@
 """Refuses scenarios that a live cluster cannot play."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from importlib.util import find_spec

@@ -6,8 +6,6 @@ at the same revision.
 A live cluster cannot be paused while it is read, so the read is retried if etcd has changed meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 
@@ -86,7 +84,7 @@ class ClusterStateReader:
                 client.fetch_drop_counts(),
                 client.list_active_faults(),
             )
-        except (NodeUnreachable, NodeError):
+        except NodeUnreachable, NodeError:
             return None
         node = node_snapshot(
             self._configs[name],

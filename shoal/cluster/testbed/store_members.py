@@ -1,7 +1,5 @@
 """Asks a live cluster's supervisor to take members of the swarm's store down, and to bring them back."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.cluster import lifecycle

@@ -1,7 +1,5 @@
 """Starts a live cluster that fits a scenario, and exists only while the scenario is played."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any

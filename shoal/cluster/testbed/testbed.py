@@ -4,8 +4,6 @@ At the end the cluster is as before: the testbed heals its own faults, removes i
 and starts the nodes that it killed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

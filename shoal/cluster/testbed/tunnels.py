@@ -1,7 +1,5 @@
 """Opens TCP connections from inside a container, through the unix socket of its node."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket
@@ -34,7 +32,7 @@ def connect_tunnel(socket_path: Path, container: str, tunnel: socket.socket, hos
         with http.client.HTTPResponse(tunnel) as response:
             response.begin()
             message = json.load(response)["message"]
-    except (http.client.HTTPException, ValueError):
+    except http.client.HTTPException, ValueError:
         raise ConnectionError(f"the host of {container} has closed the connection") from None
     if response.status == HTTPStatus.NOT_IMPLEMENTED:
         raise Unsupported(f"{container}: {message}")

@@ -1,7 +1,5 @@
 """Remembers what a scenario creates and changes through the Engine API of a live cluster, and undoes it."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable

@@ -5,8 +5,6 @@ it is a list of fixed commands. If it has reached its end, it has asked for the 
 services as on any other cluster. All syntax that this module does not know makes a script not plain.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections import Counter
@@ -81,7 +79,7 @@ def _created_names(script: bytes) -> Counter[str] | None:
         return None
     try:
         commands = list(_fixed_commands(script.decode()))
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
     names, has_begun = Counter[str](), False
     for command in commands:

@@ -1,7 +1,5 @@
 """Checks a lab's conditions on a simulated or live cluster that a student has set up, by hand or script."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

@@ -1,7 +1,5 @@
 """Names the containers that have ended by themselves, with their last lines, for a student's feedback."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

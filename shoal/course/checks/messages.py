@@ -1,7 +1,5 @@
 """Observes the messages between a student's nodes, for lab checks that need more than clients can see."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """Finds the command that shows the packet at which a check of a network lab has failed."""
 
-from __future__ import annotations
-
 import shlex
 
 from shoal.course.lab import Condition

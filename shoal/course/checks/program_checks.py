@@ -1,7 +1,5 @@
 """Checks a student's program: plays a lab's runs, with each node in a jail."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Chooses the feedback for a finding: the requirement of the lab that was violated, and a hint."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from shoal.course.lab import Condition, Lab, LabRunConfig

@@ -1,7 +1,5 @@
 """Calls the functions of a lab's rules.py. They are the teacher's code, and run outside the jails."""
 
-from __future__ import annotations
-
 import ast
 import json
 import random

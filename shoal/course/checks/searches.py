@@ -1,7 +1,5 @@
 """Validates the runs of a lab that have a `search` step, and tells a student what such a search covered."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from dataclasses import dataclass

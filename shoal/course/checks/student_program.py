@@ -1,7 +1,5 @@
 """Chooses how a student's program runs, and with which limits."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Draws the random faults of a condition with `chaos`, and plays one try after another."""
 
-from __future__ import annotations
-
 import dataclasses
 import random
 from collections.abc import Iterator

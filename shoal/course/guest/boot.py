@@ -1,7 +1,5 @@
 """Gathers all that the guest of a submission sees: Shoal, docker, /usr, and the lab's images and packages."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Sends the grader's requests to a guest, and decodes its untrusted replies."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Iterable, Sequence
 from typing import TypeVar

@@ -4,8 +4,6 @@ A failure that a gap may have caused is undecided, and needs the teacher. If eve
 hardly any wrong answer would be graded. So only those count that the hosts have seen the submission meet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from shoal.course.checks.cluster_checks import describe_missing_image

@@ -3,8 +3,6 @@
 A guest has no internet, and a tag can move while a class is graded. With the cache, all get the same image.
 """
 
-from __future__ import annotations
-
 import hashlib
 import mmap
 import os

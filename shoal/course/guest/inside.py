@@ -1,7 +1,5 @@
 """Runs in the guest: starts a lab's hosts, lays out the files, and answers the grader."""
 
-from __future__ import annotations
-
 import json
 import os
 import pickle

@@ -1,7 +1,5 @@
 """Limits pip to the folders and indexes on this machine, for SHOAL_NODE_INTERNET=false."""
 
-from __future__ import annotations
-
 import ast
 import os
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 Requests are pickled. Replies never are, because a submission may have taken over the guest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

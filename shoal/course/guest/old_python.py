@@ -1,7 +1,5 @@
 """Runs in the guest: tells whether a submission's code may be too new for a Python of the grader."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ the guest has no internet. The requests also show when the lab's list, and not h
 build.
 """
 
-from __future__ import annotations
-
 import email
 import html
 import re

@@ -4,8 +4,6 @@ pip runs on this machine, so it uses the teacher's own index, proxy and certific
 internet, it uses only those of her sources that are on this machine.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib.metadata
 import os

@@ -4,8 +4,6 @@ The tests' folder also has the lab's files. An ordinary `COPY . .` would take th
 program could print them, and where they would stand in the place of her files of the same names.
 """
 
-from __future__ import annotations
-
 import io
 import posixpath
 import tarfile
@@ -36,7 +34,7 @@ class ContextFilter:
         try:
             with tarfile.open(fileobj=io.BytesIO(context)) as archive:
                 members = [(member, self._content_of(archive, member)) for member in archive]
-        except (tarfile.TarError, EOFError):
+        except tarfile.TarError, EOFError:
             return context  # the host explains what is wrong with it
         contents = {
             posixpath.normpath(member.name): content for member, content in members if member.isfile()

@@ -4,8 +4,6 @@ The docker command, Compose and docker-py all send a build's files through this 
 place at which the lab's files can be kept out of a student's image.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

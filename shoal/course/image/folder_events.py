@@ -1,7 +1,5 @@
 """Runs in the guest: records which files of a folder any process opens or creates (inotify(7))."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import struct

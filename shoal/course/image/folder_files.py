@@ -1,7 +1,5 @@
 """Decides which files of a lab and of a submission lie in the folder in which the teacher's tests run."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence

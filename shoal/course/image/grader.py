@@ -1,7 +1,5 @@
 """Builds a submission's images in a guest, and checks one condition after another on them."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable, Iterator, Sequence

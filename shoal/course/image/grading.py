@@ -1,7 +1,5 @@
 """Grades a submission with a Dockerfile, for one seed after another."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial

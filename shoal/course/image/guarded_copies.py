@@ -5,8 +5,6 @@ the tests' folder has no such code. A guarded copy runs its original only where 
 *plan*: in a container, or in the confinement of reporters/confinement.py.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Runs in the guest: builds a submission's images, and plays one request in each copy of that state."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from dataclasses import replace

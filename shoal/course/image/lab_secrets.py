@@ -3,8 +3,6 @@
 The teacher's environment does not reach a guest, so her tests can know no others.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from pathlib import PurePosixPath

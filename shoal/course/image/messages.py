@@ -1,7 +1,5 @@
 """Defines the requests to the guest of a Dockerfile, and its replies."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from shoal.course.guest.messages import GuestSetup, MetGaps

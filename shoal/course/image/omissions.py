@@ -1,7 +1,5 @@
 """Tells whether the files that the grader has left out of a submission can matter to its images."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Turns the reports about the teacher's tests into a verdict for each test that gives points."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal

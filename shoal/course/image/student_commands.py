@@ -1,7 +1,5 @@
 """Runs in the guest: starts a command as the student's user, and keeps the end of its output."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs in the guest: runs the teacher's test command in the submission's folder, and collects its results."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """Runs in the guest: lays out the folder of the teacher's tests, and tells what they have done with it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

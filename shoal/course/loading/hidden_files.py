@@ -3,8 +3,6 @@
 A path is hidden if one of its parts begins with a dot. It is passed on only if lab.yaml names it.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping

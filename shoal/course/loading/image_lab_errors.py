@@ -1,7 +1,5 @@
 """Finds the mistakes in a lab's keys `submission`, `images`, `packages` and `tests`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 

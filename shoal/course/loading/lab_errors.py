@@ -1,7 +1,5 @@
 """Finds the mistakes in a parsed lab.yaml, each with the path of its key."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from shoal.course.checks.reasons import required_feedback_keys

@@ -1,7 +1,5 @@
 """Reads the files that a lab brings to the grader: its tests, its clients and its list of packages."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

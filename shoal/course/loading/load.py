@@ -4,8 +4,6 @@ The student's seed picks the values from the file's `vary` section. They replace
 before the YAML is parsed. Errors give the line and column, as for scenario files.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Operates a lab's cluster in a guest kernel. Written answers and points stay outside the guest."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TypeVar
 

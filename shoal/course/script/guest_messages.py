@@ -1,7 +1,5 @@
 """Defines the reply of a guest that has run answer.sh."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from shoal.course.guest.messages import MetGaps

@@ -1,7 +1,5 @@
 """Runs in the guest: starts a lab's live cluster, runs answer.sh, and checks one condition after another."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -3,8 +3,6 @@
 The jail has each host's API socket, and one more socket through which `sleep` advances virtual time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

@@ -3,8 +3,6 @@
 It bundles the lab, this copy of Shoal and its lock file, so that Gradescope gives the same grades as here.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

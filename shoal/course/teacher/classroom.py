@@ -1,7 +1,5 @@
 """Grades a whole class. Each grade is written as soon as it is ready, so an interrupted run loses none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor, as_completed
 from dataclasses import dataclass

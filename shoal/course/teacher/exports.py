@@ -14,8 +14,6 @@ The name of a file or folder identifies the student. The table shows how each pl
     none        ada/, ada.zip, ada.tar.gz                  a submission that was collected by hand
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

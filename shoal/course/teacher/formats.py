@@ -1,7 +1,5 @@
 """Writes grades for other programs: JSON, Gradescope, JUnit and spreadsheets."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

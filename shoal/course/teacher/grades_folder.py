@@ -7,8 +7,6 @@ GRADES/STUDENT/index.html, results.json, junit.xml, grade.json      for each stu
 GRADES/.shoal-*, STUDENT/.shoal-*                                   for Shoal: what it has generated
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Mapping, Sequence
@@ -86,7 +84,7 @@ class GradesFolder:
         """Return the stored grade of the student with the folder ``name``, if there is a readable one."""
         try:
             return msgspec.json.decode((self.path / name / GRADE).read_bytes(), type=prepared(Grade))
-        except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):
+        except FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError:
             return None
 
     def write_grade(self, name: str, grade: Grade) -> None:

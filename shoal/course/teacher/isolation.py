@@ -5,8 +5,6 @@ simulated cluster full of containers or a history that is hard to search. Such a
 without affecting other submissions.
 """
 
-from __future__ import annotations
-
 import functools
 import gc
 import multiprocessing
@@ -121,7 +119,7 @@ def _resident_bytes(process: str) -> int:
             for file in Path(f"/proc/{process}/task").glob("*/children")
             for child in file.read_text().split()
         ]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return 0  # the process has just exited
     return own + sum(map(_resident_bytes, children))
 

@@ -6,8 +6,6 @@ are not leaks. If all seeds have the same answer, only the text that the lab sup
 commands, labels and logs.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A student works with the values of the name that she gave to `shoal lab start`, 
 know her by another. That must cost her nothing, but a copy of another student's folder must not pay.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import re

@@ -1,7 +1,5 @@
 """Renders grades as HTML pages without JavaScript: one for each student, and one for the class."""
 
-from __future__ import annotations
-
 import statistics
 from collections import Counter
 from collections.abc import Mapping, Sequence

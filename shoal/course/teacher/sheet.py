@@ -4,8 +4,6 @@ Three versions take part: the table as Shoal last generated it, her table, and t
 changes only if Shoal has a new value for it, and it still has Shoal's former value.
 """
 
-from __future__ import annotations
-
 import codecs
 import csv
 import io

@@ -1,7 +1,5 @@
 """Finds the seed that a student has worked with, and leaves undecided what depends on a doubtful one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath

@@ -4,8 +4,6 @@ The reference solution must pass, each deliberately wrong solution must fail the
 commands must not reveal the answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path
 

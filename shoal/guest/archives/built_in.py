@@ -1,7 +1,5 @@
 """Packs Shoal's built-in images for a guest, and lists the real machine's folders that they mount."""
 
-from __future__ import annotations
-
 import asyncio
 import stat
 import sys

@@ -4,8 +4,6 @@ PostgreSQL gives its folder to a subordinate id, with mode 700. Only a process i
 this id can read it. Entering one cannot be undone, so a child process does the work.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 import subprocess

@@ -3,8 +3,6 @@
 The archives are reproducible: entries are sorted, and by default omit the real inodes, owners and timestamps.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

@@ -5,8 +5,6 @@ the order of its directory entries, and which modules happen to be compiled. The
 copied: the guest reads it from this machine.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

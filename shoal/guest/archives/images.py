@@ -4,8 +4,6 @@ A live cluster gets each image and exports it as `docker save` does. A temporary
 export, and sends back one cpio archive for each layer.
 """
 
-from __future__ import annotations
-
 import json
 import mmap
 import re

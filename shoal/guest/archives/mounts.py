@@ -4,8 +4,6 @@ The files get fixed paths and owners, so a run does not depend on their paths an
 They belong to root, unless another user of a container owns them.
 """
 
-from __future__ import annotations
-
 import copy
 import hashlib
 import os

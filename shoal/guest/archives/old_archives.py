@@ -1,7 +1,5 @@
 """Deletes the guest's archive of a layer once the layer store has deleted that layer."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -3,8 +3,6 @@
 These get fixed paths in the guest, so a run does not depend on where they are installed on this machine.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

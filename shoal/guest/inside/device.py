@@ -3,8 +3,6 @@
 It uses the device /dev/seeded, which ../patch/host.c implements.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import struct

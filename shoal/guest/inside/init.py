@@ -1,7 +1,5 @@
 """The guest's init process, which mounts file systems and then plays scenarios or unpacks images."""
 
-from __future__ import annotations
-
 import gc
 import importlib
 import os

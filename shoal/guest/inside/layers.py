@@ -4,8 +4,6 @@ Unpacking is done in a guest to preserve the owners of files. On the real machin
 UIDs could not do that.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

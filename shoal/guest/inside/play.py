@@ -4,8 +4,6 @@ The run is always recorded in full, even if the user wants no report. Otherwise 
 the guest's work, and with it the run.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys

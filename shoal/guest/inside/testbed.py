@@ -4,8 +4,6 @@ A request to a node costs hundreds of system calls, while the user's servers mos
 is read only after a container or a fault has changed there, and otherwise ever more rarely.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

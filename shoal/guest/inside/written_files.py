@@ -1,7 +1,5 @@
 """Finds the files that containers have written to the guest's copies of the user's mounts."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Patches and builds the guest kernel, or finds it in the cache."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Fetches the Linux source: a pinned release, the distribution's package, or a path given by the user."""
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import os

@@ -4,8 +4,6 @@ Each read shows within which range the counter's error lies. That error is 0 at 
 addition changes it for good, whereas after a wrong read, a later one comes back to the earlier error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise

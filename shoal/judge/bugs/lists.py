@@ -1,7 +1,5 @@
 """Finds the lost writes of sets, logs and lists, the stale reads of a set, and the wrong order of a log."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence

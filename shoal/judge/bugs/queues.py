@@ -1,7 +1,5 @@
 """Finds the items of a queue that are invented, doubled, lost, hidden or reordered."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Hashable

@@ -4,8 +4,6 @@ A read was only stale if a later one shows that the store still had a newer valu
 value, which is then overwritten, fits both bugs. More of them in a row, or a final read, show a loss.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import Counter

@@ -1,7 +1,5 @@
 """Names a finding of the judge that no detector explains, and takes it out of the history."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

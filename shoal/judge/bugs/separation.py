@@ -1,7 +1,5 @@
 """Takes one bug after the other out of a failed history, until the judge has nothing more to report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Defines the names of the bugs in histories, and what their detectors share."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Hashable, Iterable

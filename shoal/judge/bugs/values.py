@@ -1,7 +1,5 @@
 """Finds the values in answers that were never written, whose write had failed, or that came twice."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ n3 answered 3 for key 1 at 9.20 s, to a client that already depended on the newe
 3 to key 1 at n1, then wrote 7 to key 1 at n1; client 2 read 7 from key 1 at n1, then read 3 from key 1 at n3
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Judges transactions on lists or on registers against the levels of isolation that a system claims."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from shoal.judge.by_model.serial_order import check_strict_serializability

@@ -1,7 +1,5 @@
 """Judges eventually consistent sets and counters: reads may be stale, except each node's final read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ write. Any other missing write may be replication lag, and makes the verdict und
 shows that the replicas have diverged, or stay apart.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Iterator

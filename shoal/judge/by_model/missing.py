@@ -4,8 +4,6 @@ It also tells whether a read reflects the marker writes, which are made after th
 a replica has caught up. All functions assume that each write has a unique value, or adds 1 to a counter.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable
 from typing import Any

@@ -1,7 +1,5 @@
 """Judges registers, counters, sets, queues and locks. Each key is a separate linearizable object."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Any
 

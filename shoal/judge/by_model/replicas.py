@@ -5,8 +5,6 @@ reading for the scenario's `settle` time. A replica that shows the markers, but 
 diverged. So has a replica that has come no closer to the others in all that time.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Searches for a strictly serial order of transactions, for histories whose reads do not reveal an order."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Judges append-only logs and unordered queues. In both, reads may lag behind the writes."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Maps each model name, such as "set", to its checks, and provides the entry point ``judge``."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable
 

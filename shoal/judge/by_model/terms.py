@@ -1,7 +1,5 @@
 """Defines the options and the result types of the functions that judge a history."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 

@@ -1,7 +1,5 @@
 """Describes isolation anomalies for the user, and finds the anomalies that need no dependency graph."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
@@ -72,7 +70,7 @@ def describe_transaction_steps(transaction: Operation) -> list[str]:
             f"{_format_value(value) if is_answered or function != 'r' else '?'}"
             for function, key, value in steps
         ]
-    except (TypeError, ValueError):  # a client that prints its history can print anything
+    except TypeError, ValueError:  # a client that prints its history can print anything
         return [short_repr(steps)]
 
 

@@ -19,8 +19,6 @@ additional kind of anomaly may go unreported. The budget never changes a verdict
 a further isolation level goes on until it has a cycle, or has tried every transaction.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ The first nodes are the transactions. The rest are auxiliary nodes called hubs: 
 precede many others, their edges go through one hub instead of joining every pair.
 """
 
-from __future__ import annotations
-
 import heapq
 from bisect import bisect_left
 from collections import defaultdict

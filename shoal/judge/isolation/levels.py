@@ -1,7 +1,5 @@
 """Defines the levels of isolation by the anomalies that they forbid, and judges a history against them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 

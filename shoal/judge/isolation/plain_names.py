@@ -1,7 +1,5 @@
 """Names the anomalies of transactions in plain words."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 _WORDS = {

@@ -4,8 +4,6 @@ If transaction A ended before B began, the version that B wrote or read is no ol
 at isolation levels that respect real time, or the order of each client's own transactions (its session).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

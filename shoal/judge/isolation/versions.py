@@ -4,8 +4,6 @@ A list shows the order of its appends. A register shows only that a write follow
 Transactions are numbered by their place in the history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Connects Shoal to the sidecar (carrier.py) in a container, by a Unix socket that faults do not affect."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Creates, starts and kills the containers of a run through the Engine API of their hosts."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ stdin and stdout over the network. Client requests enter through an extra contai
 between nodes travel directly; Shoal gets copies of them, and stderr, over a Unix socket.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import AsyncIterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Drops and duplicates packets between the containers of nodes. Clients and services are not affected."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Defines ProgramInvocation, which holds the language, interpreter and command line of a node's program."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal

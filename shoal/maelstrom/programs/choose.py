@@ -1,7 +1,5 @@
 """Detects a program's language and interpreter from its shebang line or file extension."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

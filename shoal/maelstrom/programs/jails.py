@@ -7,8 +7,6 @@ Each row below shows a path inside the jail and what the node finds there:
 /usr     the machine's /usr, read-only
 """
 
-from __future__ import annotations
-
 import math
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The interface between a node and the process that runs its program: stdin, stdout, stderr and exit."""
 
-from __future__ import annotations
-
 import math
 import os
 import resource

@@ -1,7 +1,5 @@
 """Finds Node.js, and rejects versions too old for the shim and the labs' starter code."""
 
-from __future__ import annotations
-
 import functools
 import os
 import re

@@ -3,8 +3,6 @@
 Such a program has only a loopback interface, and communicates through stdin and stdout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Runs any program in real time, as an ordinary process."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

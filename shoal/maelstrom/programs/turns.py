@@ -14,8 +14,6 @@ below shows a message of this protocol and its meaning:
 Times are nanoseconds of the program's monotonic clock. Its date is EPOCH + NOW.
 """
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import hashlib

@@ -9,8 +9,6 @@ the schedules are grouped by the kind of their last fault and the shape of its a
 3. the rest, from each group in turn.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Defines a schedule, the list of faults for one run of a search, and its text form for `--schedule`."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, cast, get_args

@@ -1,7 +1,5 @@
 """Applies the faults of one schedule to a run, and lists the actions that further faults could hit."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Plays the script of a search: sends its requests, restarts crashed nodes, and ends all faults."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Maps each workload name that `shoal maelstrom test -w` accepts to its class."""
 
-from __future__ import annotations
-
 from shoal.maelstrom.workloads.counters import GCounterWorkload, PNCounterWorkload
 from shoal.maelstrom.workloads.echo import Echo, UniqueIdsWorkload
 from shoal.maelstrom.workloads.kafka import Kafka

@@ -1,7 +1,5 @@
 """g-counter and pn-counter: eventually, every node must return the sum of all increments."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from shoal.maelstrom.messages import Body, MalformedMessage

@@ -1,7 +1,5 @@
 """The two simplest workloads: echo and unique-ids."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shoal.judge.history import Operation, answered, undecided_reasons_if_none_succeeded

@@ -4,8 +4,6 @@ A new client first asks for the committed offsets. It then sends messages and po
 offsets that each poll has returned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A custom workload, whose requests come from the functions of a lab's rules.py."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Iterable, Iterator, Sequence

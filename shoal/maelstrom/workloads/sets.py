@@ -1,7 +1,5 @@
 """broadcast and g-set: every value that a node has acknowledged must eventually be on all nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

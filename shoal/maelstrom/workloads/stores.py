@@ -4,8 +4,6 @@ Each key gets a limited number of requests, and is then replaced by a new key. T
 key short enough to check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ An operation is ["r", key, null], ["w", key, value] or ["append", key, value]. T
 operations, with the values that were read filled in. Each value is written to its key only once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ A client gets a request from the workload, sends it to a node, and records the p
 The workload can react with a follow-up request. At the end of the run, it judges the history.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field, replace

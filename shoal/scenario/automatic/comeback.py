@@ -1,7 +1,5 @@
 """Checks that a program is up and healthy after the faults, unless it has finished or was stopped."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Many servers exit while a dependency is away, and rely on their restart policy. 
 if a disturbance explains it (excuses.py). comeback.py then checks that the program returns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Works out which programs each fault, step and command of a run has touched, and for how long."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence

@@ -6,8 +6,6 @@ primary notices the loss of its replica. But most servers outlive their clients,
 disturbance explains only an exit that follows soon, and leaves a lasting outage undecided.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence

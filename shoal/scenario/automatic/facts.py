@@ -1,7 +1,5 @@
 """Defines Facts, the only input of the automatic checks. Times are seconds since the start of the run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass

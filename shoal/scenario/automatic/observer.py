@@ -1,7 +1,5 @@
 """Records the facts of a run, and applies the automatic checks to them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

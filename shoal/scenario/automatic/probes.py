@@ -3,8 +3,6 @@
 Extra requests are not recorded, and extra writes come after the final reads. So they affect no other check.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """Defines Program, the subject of the automatic checks: a container, with those that have replaced it."""
 
-from __future__ import annotations
-
 import math
 import re
 from bisect import bisect_left

@@ -1,7 +1,5 @@
 """Checks two options of watches: `same_at_end` (containers agree) and `never_falls` (no decrease)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from decimal import Decimal

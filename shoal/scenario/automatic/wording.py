@@ -1,7 +1,5 @@
 """Words the findings of the automatic checks. Nothing in here affects a verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

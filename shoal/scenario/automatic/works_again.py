@@ -1,7 +1,5 @@
 """Checks that the requests or operations of an entry of `traffic` work at the end of a run."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ With ANTITHESIS_SDK_LOCAL_OUTPUT=/dev/stdout, the SDK prints a line of JSON when
 and when it is first false. A line with `hit: false` only declares one.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterator
@@ -144,7 +142,7 @@ def _parse_assertion_records(lines: list[Line]) -> Iterator[_PrintedAssertion]:
             try:
                 value, end = decoder.raw_decode(line.what, start.end())
                 record = msgspec.convert(value, prepared(_AssertionRecord))
-            except (ValueError, RecursionError, msgspec.ValidationError):
+            except ValueError, RecursionError, msgspec.ValidationError:
                 yield _PrintedAssertion(line, None)
                 break
             yield _PrintedAssertion(line, record)

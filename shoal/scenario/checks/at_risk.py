@@ -1,7 +1,5 @@
 """Counts the confirmed writes before, during and after each fault, to find faults that risked nothing."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Warns in a finding that it may depend on the strict disk model, or on the very first start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Defines the input (RunObservations) and output (CheckResult) of the checks that decide a run's verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

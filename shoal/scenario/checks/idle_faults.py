@@ -4,8 +4,6 @@ Each fault written in the timeline must affect something. Of the random faults t
 `--nemesis` generates, at least one must affect something.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Builds the Result of a run from the run's observations."""
 
-from __future__ import annotations
-
 from shoal.scenario.checks.assertions import assertions_in_output
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.checks.started import describe_error_exits

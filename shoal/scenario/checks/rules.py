@@ -1,7 +1,5 @@
 """Judges what the containers of a scenario have printed, by the rules in `judge`."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Checks that a scenario's programs really ran. Otherwise its rules would hold vacuously."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 

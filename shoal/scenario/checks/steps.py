@@ -1,7 +1,5 @@
 """Gives an outcome to each step that has not failed. The run has logged the others when they failed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.scenario.checks.evidence import RunObservations

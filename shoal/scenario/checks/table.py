@@ -4,8 +4,6 @@ A check gives each of its subjects an outcome. These are merged with the failure
 its way (play/log.py), such as a failed step or request, or a violated invariant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.scenario.checks.assertions import check_assertions

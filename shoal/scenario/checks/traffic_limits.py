@@ -1,7 +1,5 @@
 """Checks the traffic limits that are evaluated at the end: a percentage in `may_lose`, and `latency`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

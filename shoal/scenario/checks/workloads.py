@@ -1,7 +1,5 @@
 """Judges the workloads of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace

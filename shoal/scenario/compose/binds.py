@@ -1,7 +1,5 @@
 """Lists the paths of the user's machine that a Compose project mounts, and leads them to copies."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Recognizes databases, brokers and their clients by the names of images, programs and ports."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 

@@ -3,8 +3,6 @@
 All containers of a service run on one host, unless `place` or these keys spread them.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

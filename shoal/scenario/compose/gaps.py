@@ -1,7 +1,5 @@
 """Finds the keys of a Compose project that Shoal skips, and on which the result of a run can depend."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.node.model.gaps import Gap

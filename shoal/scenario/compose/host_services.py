@@ -1,7 +1,5 @@
 """Rewrites Compose service definitions, so that `docker compose` can start them on an emulated host."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from shoal.node.containers import log_drivers

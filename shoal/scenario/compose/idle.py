@@ -1,7 +1,5 @@
 """Supports idle Compose services: their containers only wait, and `exec` steps run their commands."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from urllib.parse import quote

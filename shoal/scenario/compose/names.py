@@ -4,8 +4,6 @@ Each has two names. Steps and reports use the short one of the run: `web-2`, `pl
 find it by the name that `docker compose up` would give it: `shop-web-2`, `shop_default`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, TypeAlias, TypeVar, cast
 

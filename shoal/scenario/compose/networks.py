@@ -1,7 +1,5 @@
 """Turns the networks of a Compose project into those of a scenario. On several hosts they are overlays."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Records when the containers of a Compose project go down, and when they come back."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Says which containers and networks a Compose project has in a scenario, and on which hosts."""
 
-from __future__ import annotations
-
 import dataclasses
 import graphlib
 from collections.abc import Iterable, Mapping

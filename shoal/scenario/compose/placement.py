@@ -1,7 +1,5 @@
 """Assigns the services of a Compose project to emulated hosts, respecting which must share a host."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Makes a Compose project independent of its folder, so that runs in the guest kernel repeat anywhere."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates that a Compose project can start on the hosts to which a scenario assigns its services."""
 
-from __future__ import annotations
-
 import graphlib
 import itertools
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ The container of a service has the service's name, so steps can name it. Service
 networks. One more container, `client`, is in all networks: it has ping and wget, which many images lack.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Collection, Iterator, Mapping

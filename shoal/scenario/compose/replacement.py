@@ -1,7 +1,5 @@
 """Replaces a container by a new one: with empty volumes for `loses_files`, or with its named volumes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from functools import partial

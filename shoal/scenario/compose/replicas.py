@@ -1,7 +1,5 @@
 """Lets `web-*` name all replicas of the Compose service web. `web` alone is its first container."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, TypeAlias, TypeVar

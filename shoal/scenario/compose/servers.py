@@ -1,7 +1,5 @@
 """Suggests a ready client for the servers that it recognizes in a scenario."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Finds the settings in a Compose project that work only if certain services run on the same host."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass

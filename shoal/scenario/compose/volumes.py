@@ -4,8 +4,6 @@ If services on different emulated hosts share a volume, one of these hosts store
 bind-mount the volume's folder.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import PurePath
 from typing import Any, TypeAlias

@@ -1,7 +1,5 @@
 """Finds the addresses that a container or a service has, as another container sees them."""
 
-from __future__ import annotations
-
 import json
 from http import HTTPStatus
 from ipaddress import ip_address, ip_network

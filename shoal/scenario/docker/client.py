@@ -1,7 +1,5 @@
 """Manages a scenario's networks and containers through the Engine API, on a live or simulated cluster."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, Literal
 from urllib.parse import quote
@@ -217,5 +215,5 @@ def error_message(outcome: Outcome) -> str:
         return outcome.text
     try:
         return str(json.loads(outcome.text)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return f"HTTP {outcome.code}: {last_line(outcome.text)}"

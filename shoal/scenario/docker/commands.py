@@ -1,7 +1,5 @@
 """Runs commands in the containers of a scenario, as `docker exec` does."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

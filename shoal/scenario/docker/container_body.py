@@ -1,7 +1,5 @@
 """Builds the Engine API request body for a scenario's container, as `docker run` does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

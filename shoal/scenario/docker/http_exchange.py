@@ -3,8 +3,6 @@
 BusyBox's wget knows only GET and POST, and follows redirects. So other requests go through its nc.
 """
 
-from __future__ import annotations
-
 import re
 from urllib.parse import quote, urlsplit
 

@@ -1,7 +1,5 @@
 """Tells from `docker inspect` what lies behind the mount points of a container."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

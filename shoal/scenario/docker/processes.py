@@ -1,7 +1,5 @@
 """Asks a node what the processes of a container have open, and which files they have written."""
 
-from __future__ import annotations
-
 import msgspec
 
 from shoal.decoding import prepared

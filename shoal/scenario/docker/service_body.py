@@ -1,7 +1,5 @@
 """Builds the Engine API request bodies for services, as `docker service create` and `update` do."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

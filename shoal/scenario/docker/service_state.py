@@ -1,7 +1,5 @@
 """Derives a service's state from a manager's API responses: how many tasks run, where, and their errors."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Creates the networks, containers and services of a scenario before its timeline starts."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Describes what the deployment has prepared for the ready clients of a workload."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field

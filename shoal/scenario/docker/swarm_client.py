@@ -1,7 +1,5 @@
 """Creates and changes the services and nodes of a swarm through the Engine API of its managers."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from collections.abc import Callable, Collection

@@ -4,8 +4,6 @@ The faults become ordinary timeline steps, so they are reported like any other s
 one to shrink a failing scenario.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Iterable

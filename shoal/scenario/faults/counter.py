@@ -4,8 +4,6 @@ The counters live in the memory of the nodes. So they are read before a node is 
 and at the end of the run. checks/idle_faults.py uses the counts to find faults without any effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Kills a container at a crash point, or with a power failure of its data folders."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable

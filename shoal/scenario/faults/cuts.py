@@ -1,7 +1,5 @@
 """Decides from whom a random fault cuts containers off."""
 
-from __future__ import annotations
-
 import random
 
 from msgspec.structs import replace

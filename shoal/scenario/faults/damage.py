@@ -4,8 +4,6 @@ A temporary helper container mounts the same volumes and edits the file. So this
 user's container runs, and whoever owns the file.
 """
 
-from __future__ import annotations
-
 import json
 
 from shoal.node.model.mount import DATA_LABEL

@@ -5,8 +5,6 @@ others only one or two. A bug that the full mix masks often shows when some kind
 "Swarm testing", 2012).
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Collection, Iterator

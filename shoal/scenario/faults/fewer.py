@@ -3,8 +3,6 @@
 A correct program must still be able to pass the smaller scenario.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Many programs write a few files once, such as an id or a configuration, and neve
 them back within half a minute, so only a power failure in that time can lose them.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
@@ -67,7 +65,7 @@ class FirstStart:
             return calls
         try:
             seen = (await self._testbed.data_folders(placed.node, container)).seen_disk_calls()
-        except (Unsupported, NodeError):
+        except Unsupported, NodeError:
             return calls
         for site, count in seen.items():
             calls[site.file] += count

@@ -1,7 +1,5 @@
 """Forks a simulated run: the fork is identical up to a given time, and then lacks one of the faults."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Finds out how late Shoal has delivered the packets that links and faults delayed during a run."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.node.model.delays import DelayTotals

@@ -1,7 +1,5 @@
 """Kills, pauses and starts nodes and containers, and undoes a kill or pause when its duration is over."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from collections.abc import AsyncIterator, Callable, Sequence

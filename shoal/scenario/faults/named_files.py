@@ -1,7 +1,5 @@
 """Tells which files the commands of a run name."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable

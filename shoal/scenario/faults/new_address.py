@@ -5,8 +5,6 @@ down, placeholder containers are therefore started until one of them gets the ol
 Real deployments lose addresses to other containers in the same way.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from ipaddress import ip_address

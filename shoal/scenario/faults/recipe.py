@@ -9,8 +9,6 @@ overlap. An even mix of all kinds would hardly ever find a bug that needs three 
 This file has the seeds that mix all kinds. recipe_themes.py says which seeds have another theme.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Draws the seeds of the common recipe that are about the network and about failovers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import cycle
 from typing import Any, Literal, NamedTuple, TypeAlias

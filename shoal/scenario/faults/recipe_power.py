@@ -1,7 +1,5 @@
 """Draws the seeds of the common recipe that cut the power of all members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.scenario.faults.recipe import AFTER_WRITE_S, AT_ONCE_RATE, GAP_S, CommonRecipeFaultGenerator

@@ -1,7 +1,5 @@
 """Draws the seeds of the common recipe that sweep the crash points."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 A search of a few minutes plays only about ten seeds. So the themes take turns, and are not left to chance.
 """
 
-from __future__ import annotations
-
 import random
 
 from shoal.scenario.faults.recipe import (

@@ -4,8 +4,6 @@ Real times can differ from the planned times in the scenario. So `heal` steps, t
 verdict and the report all use this record.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Mapping

@@ -4,8 +4,6 @@ Real programs lose unsynced data only in watched volumes. Their other files surv
 So does every file that a stub writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from dataclasses import dataclass

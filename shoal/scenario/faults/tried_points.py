@@ -4,8 +4,6 @@ A kill of a sweep is armed either while its container runs, or while it is down,
 recovery. Each of the two is given up after a few kills in a row have found no untried point.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Draws random values for the workload options that a scenario with the common recipe leaves unset."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tells a Compose project from a scenario file."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from pathlib import Path
 
@@ -35,7 +33,7 @@ def is_compose_project(path: Path) -> bool:
             if key in _ONLY_IN_SCENARIOS:  # a long scenario takes seconds to parse
                 return False
             keys.append(key)
-    except (OSError, yaml.YAMLError):
+    except OSError, yaml.YAMLError:
         return False
     return has_keys_of_compose_file(keys)
 

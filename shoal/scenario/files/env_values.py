@@ -1,7 +1,5 @@
 """Reads the values of a .env file by Compose's rules, for a scenario that may have to do without Compose."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Tells users where the installed examples are, when they name an example that is not in their folder."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The YAML is parsed into dicts and lists, converted into a Scenario by msgspec, a
 YAML is allowed: no tags, and no aliases that make a small file huge.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Iterable, Iterator

@@ -4,8 +4,6 @@ For example, an unknown field `rates` gets the hint: did you mean "rate"? The al
 from the types in model.py, so nothing is listed twice.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Iterator, Sequence

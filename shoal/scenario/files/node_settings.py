@@ -1,7 +1,5 @@
 """Applies the user's restrictions to the `settings` of a scenario or lab, and names their side effects."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

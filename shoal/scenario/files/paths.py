@@ -1,7 +1,5 @@
 """Changes the paths of the folders and Compose files that a scenario names."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads the Compose project of a scenario, and checks it with each value of its `variables`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 

@@ -1,7 +1,5 @@
 """Reads a table of round trips in CSV or Markdown, as spreadsheets and the pages of clouds write it."""
 
-from __future__ import annotations
-
 import csv
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Replaces the secrets in a scenario with references before it is saved, and resolves them at loading."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

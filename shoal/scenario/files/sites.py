@@ -1,7 +1,5 @@
 """Completes the sites of a scenario that has just been read, so that it depends on no other file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import combinations
 from pathlib import Path

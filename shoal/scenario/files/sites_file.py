@@ -1,7 +1,5 @@
 """Reads the file of `shoal up --sites`, which has the same keys for sites as a scenario."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.node.topology import Topology

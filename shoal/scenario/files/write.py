@@ -1,7 +1,5 @@
 """Writes a scenario as YAML."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Any
 

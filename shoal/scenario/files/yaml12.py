@@ -7,8 +7,6 @@ ruamel.yaml cannot replace this: it reads `1_000` as a number and `2024-01-01` a
 schema, and writes `on` and `1:30` unquoted, which YAML 1.1 readers misread.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from typing import Any

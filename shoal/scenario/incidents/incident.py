@@ -5,8 +5,6 @@ patch that makes the scenario pass, with fewer faults or better settings. Nodes 
 incidents: ordinary settings and faults are enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Checks that balancers send connections to running tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.scenario.invariants.invariant import SETTLE_S, PeerEntriesInvariant, ProblemKey

@@ -1,7 +1,5 @@
 """Lists all invariants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.scenario.invariants.balancing import BalancerBackendsInvariant

@@ -5,8 +5,6 @@ transaction. It returns a finding for each violation, and never changes the swar
 the frames that it has seen, so every run creates its own instances.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import ClassVar, NamedTuple

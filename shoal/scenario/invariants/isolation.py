@@ -4,8 +4,6 @@ The invariant remembers the node and network segment on which each frame was sen
 only there or, once it is encapsulated in VXLAN, on the same segment of any host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding

@@ -1,7 +1,5 @@
 """Checks that nodes release what they do not need any more: addresses, keys, ports, tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from shoal.judge.verdict import Finding

@@ -5,8 +5,6 @@ translated into such operations, and shoal/judge/search.py looks for a legal ord
 independent, so each address is checked alone.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace

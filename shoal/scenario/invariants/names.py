@@ -1,7 +1,5 @@
 """Checks that name servers know the names of all living endpoints."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 

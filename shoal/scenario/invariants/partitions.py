@@ -1,7 +1,5 @@
 """Checks that a partition stops all frames between the nodes that it separates, and no others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from shoal.judge.verdict import Finding

@@ -3,8 +3,6 @@
 It reads the store itself, because the nodes' cached views of the store may be wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Checks that only the nodes that need a secret can read it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding

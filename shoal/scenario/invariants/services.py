@@ -1,7 +1,5 @@
 """Checks that only the leading manager changes tasks, and that services have the right number of tasks."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 

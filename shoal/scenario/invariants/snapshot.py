@@ -4,8 +4,6 @@ A simulation reads this state directly from its nodes. A live cluster fetches it
 field that the current engine cannot provide is None or empty, and the invariants skip that field.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Checks that nodes forward frames to where the store says that endpoints are."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Checks that addresses, MAC addresses, VNIs and published ports of services are unique."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding

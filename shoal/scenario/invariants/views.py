@@ -1,7 +1,5 @@
 """Checks that the store and the living nodes agree: on who is a member, and on everything else."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from shoal.judge.verdict import Finding

@@ -1,7 +1,5 @@
 """Defines WorkloadModel: what the clients of a workload do. shoal/judge/by_model judges their history."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Hashable, Iterator, Sequence

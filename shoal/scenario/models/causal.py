@@ -1,7 +1,5 @@
 """The model of registers whose reads may be stale, but never older than what their client depends on."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Judges and exports history files in Jepsen's format. An exported file keeps the verdict of its run."""
 
-from __future__ import annotations
-
 import dataclasses
 import shlex
 from collections.abc import Hashable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The models whose state grows with each write: set, counter and queue."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from shoal.scenario.models.base import WorkloadModel

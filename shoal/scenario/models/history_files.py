@@ -1,7 +1,5 @@
 """Reads the input files of `shoal judge`, and rejects files that are too large."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from shoal.judge.jepsen import BadHistory

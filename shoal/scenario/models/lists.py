@@ -1,7 +1,5 @@
 """The models whose reads show the order of the writes: transactions on lists, and a log."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Hashable, Sequence

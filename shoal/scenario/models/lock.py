@@ -1,7 +1,5 @@
 """The model of a lock."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The models that keep the last value: a register, without and with compare-and-set."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Any
 

@@ -3,8 +3,6 @@
 To add a model, subclass WorkloadModel, list the class here, and add its checker to JUDGES in shoal/judge.
 """
 
-from __future__ import annotations
-
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.causal import CausalModel
 from shoal.scenario.models.growing import AtLeastOnceQueueModel, CounterModel, QueueModel, SetModel

@@ -1,7 +1,5 @@
 """Infers what a Jepsen history omits: a register's initial value, and which processes are one client."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Sequence
 from dataclasses import replace

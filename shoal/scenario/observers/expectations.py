@@ -1,7 +1,5 @@
 """Checks the `expect` steps of a scenario."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Runs invariants on everything that happens on a testbed, and reports what they find."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence

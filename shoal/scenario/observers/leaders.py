@@ -1,7 +1,5 @@
 """Finds the periods in which two containers both claimed to be the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from shoal.scenario.results.result import SplitBrainPeriod, WatchAnswer

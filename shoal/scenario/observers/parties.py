@@ -4,8 +4,6 @@ Only the user's system can fail a run of a user's program. A finding that Shoal 
 becomes a reason why the run is undecided.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import re

@@ -4,8 +4,6 @@ Each round takes a snapshot of the swarm and, if all nodes agree and all contain
 of containers. The recovery time is the start of the first round in which every ping is answered.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import re

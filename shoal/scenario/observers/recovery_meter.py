@@ -4,8 +4,6 @@ The measurement pings between containers. No ping is sent while a fault could af
 counters would mistake the ping for the user's traffic.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.node.chaos.kinds import Plane

@@ -1,7 +1,5 @@
 """Finds the member that sends the most packets. In a system with a leader, that is usually the leader."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from urllib.parse import quote

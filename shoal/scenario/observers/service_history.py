@@ -1,7 +1,5 @@
 """Records how the services of a swarm change: how many tasks run, on which nodes, and how updates go."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from shoal.scenario.invariants.snapshot import ServiceSnapshot, SwarmSnapshot

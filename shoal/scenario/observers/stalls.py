@@ -1,7 +1,5 @@
 """Detects unplanned trouble in a run: an overloaded machine, stalled processes, and expired leases."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

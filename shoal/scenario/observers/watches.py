@@ -1,7 +1,5 @@
 """Runs the watched commands of a scenario, records their answers, and looks up who has a role."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Runs the steps with `background: true` beside the later steps."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Measures at the end of a run what its random faults have covered."""
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections import Counter
@@ -145,7 +143,7 @@ async def _seen_points(run: Run) -> tuple[list[str], bool]:
             continue
         try:
             sites = (await run.testbed.data_folders(placed.node, name)).seen_disk_calls()
-        except (Unsupported, NodeError):
+        except Unsupported, NodeError:
             may_lack = True
             continue
         may_lack |= len(sites) >= SITES_MAX

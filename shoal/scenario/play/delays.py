@@ -1,7 +1,5 @@
 """Tracks how far the execution of a scenario's steps lags behind their scheduled times, and why."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from shoal.scenario.results.fault_effects import counted

@@ -1,7 +1,5 @@
 """Deploys what a scenario needs before its timeline begins."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from shoal.scenario.docker.client import DockerClient

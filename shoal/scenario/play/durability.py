@@ -1,7 +1,5 @@
 """Keeps a check of data from passing after a power failure that could not have lost those data."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from shoal.node.model.gaps import Gap

@@ -4,8 +4,6 @@ A crash and a wrong answer are certain at once. A program that does not start ag
 something. So the random faults stand still while it gets the same time to recover as at the end of a run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Builds the results of the runs that end before their timeline: a failed set-up, and a survey."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from shoal.scenario.play.deployment import DeploymentResult

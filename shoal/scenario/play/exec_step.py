@@ -1,7 +1,5 @@
 """Runs the command of an `exec` step, and compares its result with what the step expects."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """Adds the preceding errors, faults and container output to the findings of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

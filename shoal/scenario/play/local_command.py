@@ -1,7 +1,5 @@
 """Runs a command on the user's own machine, for `exec` with `local: true`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

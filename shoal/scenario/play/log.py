@@ -1,7 +1,5 @@
 """Keeps what happens in a run: its progress lines, the results of its steps, and what has failed so far."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace

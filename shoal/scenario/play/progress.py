@@ -4,8 +4,6 @@ The system counts as working when it confirms a new write, in a workload or in a
 print. If a scenario has neither, any successful request of its `traffic` counts.
 """
 
-from __future__ import annotations
-
 import asyncio
 import bisect
 import math

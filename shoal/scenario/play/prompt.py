@@ -1,7 +1,5 @@
 """Answers the docker-like commands with which a user looks into a stopped run."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -53,7 +51,7 @@ class DebugPrompt:
     async def _run_sleep_command(self, arguments: list[str]) -> str:
         try:
             seconds = parse_duration(arguments[0], ("", "us", "ms", "s", "m", "h"))
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             seconds = math.nan
         if not 0 <= seconds < math.inf:
             return "say how long: sleep 0.5s"

@@ -5,8 +5,6 @@ Scenario timelines, scripts, tests and labs all drive a Run in the same way. The
 ``check_and_build_result``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from functools import partial

@@ -4,8 +4,6 @@ A script can catch an error, or assert that a program fails. So once a failure h
 the script decides what it means, and the failure no longer counts in the run's verdict.
 """
 
-from __future__ import annotations
-
 import math
 import random
 import re

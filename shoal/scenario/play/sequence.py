@@ -1,7 +1,5 @@
 """Executes a scenario's steps in sequence on an existing cluster or simulation, and leaves that running."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

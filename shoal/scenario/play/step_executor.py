@@ -1,7 +1,5 @@
 """Executes steps on a testbed, and keeps the record of their faults."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shoal.node.errors import InvalidParameter, NodeError

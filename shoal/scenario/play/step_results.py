@@ -1,7 +1,5 @@
 """Builds the results of steps, and reports them to the log of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from shoal.scenario.faults.record import Fault

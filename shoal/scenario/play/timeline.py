@@ -4,8 +4,6 @@ A violated invariant ends the run at once, so that the report ends where the pro
 expectation the run continues. A seed of the common recipe ends once its failure is certain (early_end.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

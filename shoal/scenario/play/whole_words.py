@@ -1,7 +1,5 @@
 """Looks for a text in a command's output, without taking a part of a word or number for the whole."""
 
-from __future__ import annotations
-
 import re
 
 

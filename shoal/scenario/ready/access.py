@@ -1,7 +1,5 @@
 """Finds the port and the login with which each server of a system answers, by trying its settings."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple

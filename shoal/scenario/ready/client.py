@@ -1,7 +1,5 @@
 """Performs the operations of a workload's model through a ready client, and checks each value read."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, cast

@@ -1,7 +1,5 @@
 """Runs the blocking session of a ready client in a thread, with timeouts, and decides each call's outcome."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import pkgutil

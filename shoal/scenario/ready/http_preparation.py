@@ -4,8 +4,6 @@ Unlike the other systems, such a store is not trusted to say which names are tak
 is what the workload tests. So the prefix is random. In the guest kernel, random bytes come from the seed.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Reads the credentials in the configuration files of Patroni, Redis and NATS."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shlex

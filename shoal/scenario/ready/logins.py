@@ -1,7 +1,5 @@
 """Finds the credentials of a ready client: in its workload, or else in the settings of its server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A server outside `from`, such as one behind a proxy, is a member if the new store arrives there.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Callable, Iterable

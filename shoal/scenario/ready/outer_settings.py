@@ -1,7 +1,5 @@
 """Reads the settings about durability that a server's own protocol does not show."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -4,8 +4,6 @@ A store gets the first name that is free, such as shoal_set_1. So nothing is eve
 no deletion that has timed out can arrive in the middle of a run.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ Asking costs as much as an operation of a client. So it happens only when the an
 fault, to end a failover, and at the first write after each fault.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Sends single requests to a port of a container, without a driver or a login."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -40,7 +38,7 @@ class PortProbe:
             return None
         try:
             return json.loads(body)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
 
     def _exchange(self, request: bytes, is_whole: Callable[[bytes], bool]) -> bytes:

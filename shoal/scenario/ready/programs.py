@@ -1,7 +1,5 @@
 """Knows which processes are the servers of each system, and where they keep their data."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

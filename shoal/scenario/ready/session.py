@@ -5,8 +5,6 @@ outcome is unknown. But NotANumber also fails the run, and an exception that no 
 undecided. A session never repeats a request that the server may have executed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import socket
@@ -235,5 +233,5 @@ def decode_base64(encoded: str | None) -> object:
     """Return the bytes of a value in a JSON reply. Servers leave out an empty value, or send it as null."""
     try:
         return b64decode("" if encoded is None else encoded, validate=True)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise NotANumber(encoded) from None

@@ -1,7 +1,5 @@
 """Reads the variables, options and configuration files of a server's container and its processes."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import json

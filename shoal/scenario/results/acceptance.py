@@ -4,8 +4,6 @@ Most accepted failures waive their check. But one that leaves the system down ha
 the data, so that run is undecided. search/detours.py then plays the seed again without the guilty fault.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Defines what a run, or a whole search, has seen of the assertions of the Antithesis SDK."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

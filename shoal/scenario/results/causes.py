@@ -4,8 +4,6 @@ The last fault before a finding is often harmless, because a loss can be found l
 the faults in the time of harm are suspects. On virtual time, search/causes.py tests them with further runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Defines what the random faults of a run or a search have covered, and what they have left out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Finds the names of failed tests in the output of common test runners."""
 
-from __future__ import annotations
-
 import re
 
 from shoal.node.text import without_terminal_codes

@@ -5,8 +5,6 @@ covers the exit code and the program's error report. The place tells apart the b
 Without it, the id is broad: it covers them all, as in 0.7.0. Words are only compared, and never interpreted.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import re

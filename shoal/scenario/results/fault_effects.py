@@ -4,8 +4,6 @@ A fault is called idle only if no traffic was exposed to it. A 1 % `loss` that s
 is not idle, and neither is an `mtu` that all packets fit through. faults/counter.py does the counting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Literal, TypeAlias
 

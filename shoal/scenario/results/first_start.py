@@ -1,7 +1,5 @@
 """Says in a finding that it follows, or needs, a power failure just after the very first start."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Decides what the gaps of a run mean for its verdict. Scenarios, `shoal try` and grades all ask here."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Identifies a run in the guest kernel, and explains why a replay differs from the original run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

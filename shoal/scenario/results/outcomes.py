@@ -3,8 +3,6 @@
 The verdict of a run follows from its list of outcomes alone.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace

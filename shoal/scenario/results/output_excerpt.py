@@ -1,7 +1,5 @@
 """Selects the container output that a failure report shows."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

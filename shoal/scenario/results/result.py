@@ -1,7 +1,5 @@
 """Defines the result of a scenario, for reports and JSON. Times are seconds since the timeline began."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

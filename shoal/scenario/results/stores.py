@@ -1,7 +1,5 @@
 """Defines what a run has learned about the servers behind a ready client."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Literal, TypeAlias
 

@@ -1,7 +1,5 @@
 """Defines what a survey has found in a running Compose project."""
 
-from __future__ import annotations
-
 import msgspec
 
 from shoal.node.model.gaps import Gap

@@ -1,7 +1,5 @@
 """Computes the error rate and the latency percentiles of traffic, before, during and after each fault."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence

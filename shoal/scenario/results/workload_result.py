@@ -1,7 +1,5 @@
 """Defines the result of a workload: its operations, its lost writes, and its periods of unavailability."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import Any, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """Defines what runs beside the timeline: traffic, workloads and watched commands."""
 
-from __future__ import annotations
-
 import random
 from typing import TYPE_CHECKING, Annotated, Literal, TypeAlias
 

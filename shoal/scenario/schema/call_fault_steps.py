@@ -1,7 +1,5 @@
 """Defines the faults that hit single calls. They are rows of the table in fault_steps.py."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from shoal.node.chaos.faults import Direction, IpProtocol

@@ -1,7 +1,5 @@
 """Defines the random faults of a scenario."""
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias
 
 import msgspec

@@ -1,7 +1,5 @@
 """Defines the networks and containers of a scenario."""
 
-from __future__ import annotations
-
 import posixpath
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """Defines the `point` of a `kill` step."""
 
-from __future__ import annotations
-
 from shoal.node.disk_faults.crash_points import Call, When
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 

@@ -1,7 +1,5 @@
 """Describes the steps of a timeline, each in one short line."""
 
-from __future__ import annotations
-
 import shlex
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Says how much longer Shoal's default timeouts are in a cluster with sites."""
 
-from __future__ import annotations
-
 from shoal.node.topology import Topology
 
 ROUND_TRIPS_OF_REQUEST = 6

@@ -1,7 +1,5 @@
 """Defines the step that runs a command, in a container or on the user's machine."""
 
-from __future__ import annotations
-
 from shoal.scenario.schema.step import Step
 from shoal.scenario.schema.values import Seconds, seconds
 

@@ -1,7 +1,5 @@
 """Defines the step `expect`, which checks a condition at a point of a scenario's timeline."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

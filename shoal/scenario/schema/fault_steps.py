@@ -9,8 +9,6 @@ A fault that impairs traffic in a new way also needs a class in node/chaos/impai
 chaos.proto.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Annotated, Literal, TypeAlias
 

@@ -1,7 +1,5 @@
 """Formats for the user which nodes, containers and traffic a fault applies to."""
 
-from __future__ import annotations
-
 from shoal.node.chaos.faults import Direction, Scope
 from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault

@@ -1,7 +1,5 @@
 """Defines the HTTP request that a scenario sends as background traffic, or in an `expect` step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, NamedTuple, TypeAlias
 from urllib.parse import urlsplit

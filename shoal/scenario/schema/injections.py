@@ -1,7 +1,5 @@
 """Converts fault steps into injections: which node gets which fault."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """Builds the JSON schema of scenario files. The docstring of a field is the description of its key."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Has built-in settings for database clients such as psql, so workloads can use them without setup."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

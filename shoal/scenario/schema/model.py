@@ -10,8 +10,6 @@ More steps are in exec_step.py, expect_step.py, fault_steps.py and swarm_steps.p
 The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "250ms", "2m").
 """
 
-from __future__ import annotations
-
 import errno
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias, Union

@@ -1,7 +1,5 @@
 """Defines how a workload performs one operation: with a command, or with a request to an HTTP store."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, TypeAlias
 

@@ -1,7 +1,5 @@
 """Says who is cut off from whom in a ring, for the partitions of scenarios and of Maelstrom runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -3,8 +3,6 @@
 The real end times can differ. During and after a run, they are in faults/record.py.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Lists the nodes, containers and services of a scenario, including those that timeline steps start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.node.runtime import catalogue

@@ -3,8 +3,6 @@
 Where a step names a node, a role stands for the host of that container. observers/watches.py looks roles up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """Defines the rules of `judge`, which are about what containers print."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal
 

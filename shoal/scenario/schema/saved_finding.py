@@ -1,7 +1,5 @@
 """Defines the key `finding`, with which a scenario asserts a finding of `shoal try`."""
 
-from __future__ import annotations
-
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 OUTAGE_S, OUTAGE_S_MAX = 60.0, 1800.0

@@ -1,7 +1,5 @@
 """Defines the services of a scenario, with the key names of Compose files and `docker service create`."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

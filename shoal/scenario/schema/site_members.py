@@ -3,8 +3,6 @@
 In a fault between two sides, a site also stands for etcd and the user's machine if they lie there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """Defines how users write the sites of a cluster, and the links between them."""
 
-from __future__ import annotations
-
 from typing import TypeAlias
 
 import msgspec

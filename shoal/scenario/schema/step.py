@@ -1,7 +1,5 @@
 """Defines the base classes of timeline steps and of fault steps."""
 
-from __future__ import annotations
-
 from typing import ClassVar, Literal, NamedTuple
 
 import msgspec

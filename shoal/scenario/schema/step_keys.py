@@ -3,8 +3,6 @@
 The kinds are listed, so that mypy checks each access. A test fails if a list lacks a kind that has the key.
 """
 
-from __future__ import annotations
-
 from typing import TypeAlias
 
 from shoal.scenario.schema import model, swarm_steps

@@ -1,7 +1,5 @@
 """Defines the steps of a timeline that use `docker service` and `docker node`."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

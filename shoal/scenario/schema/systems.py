@@ -1,7 +1,5 @@
 """Lists the systems that have a ready client, with their options. shoal/scenario/ready has the clients."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

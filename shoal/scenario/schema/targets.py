@@ -1,7 +1,5 @@
 """Splits a step with several targets into one step per target, and tells which steps act together."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Builds the topology that nodes get from the sites and links of a scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from difflib import get_close_matches
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Defines the basic types of the scenario schema: quantities, and a struct that rejects unknown keys."""
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -1,7 +1,5 @@
 """Chooses the values of a scenario's Compose `variables` for a seed."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

@@ -1,7 +1,5 @@
 """Defines a scenario whose timeline was changed after loading, by adding random faults or removing faults."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

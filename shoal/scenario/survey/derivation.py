@@ -1,7 +1,5 @@
 """Derives the scenario that searches the stores of a survey."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

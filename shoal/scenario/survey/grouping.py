@@ -4,8 +4,6 @@ Every system and every image names its peers in another way, but all members of 
 the others. The calls also keep two clusters of one system apart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Neither an image's name nor a port's number is proof: projects build their own i
 proxies in front of their servers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import struct

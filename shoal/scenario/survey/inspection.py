@@ -1,7 +1,5 @@
 """Tries each store of a project with its ready client, and finds its proxies and its data folders."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Sequence
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Watches a project until its servers have started, and recognizes them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Validates a scenario's background traffic, its watches, and the roles that refer to those watches."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from shoal.scenario.schema.model import ALLOWANCES, FAILOVER, WRITE, Scenario, WaitStep

@@ -3,8 +3,6 @@
 On a live cluster only these folders lose unsynced data, and notice a `disk` step (node/edge/keeper/disk/).
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Decides whether a scenario tests that data survive a power failure."""
 
-from __future__ import annotations
-
 from shoal.scenario.schema import model
 from shoal.scenario.schema.expect_step import ExpectStep
 from shoal.scenario.schema.programs import node_names

@@ -1,7 +1,5 @@
 """Validates the keys of steps and of `chaos` entries. problems.py checks that their names exist."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.scenario.schema import model

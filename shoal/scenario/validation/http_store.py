@@ -1,7 +1,5 @@
 """Validates the requests with which a workload of `system: http` describes its store."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator
@@ -70,7 +68,7 @@ def _request_problems(
         yield ("body",), f'`carry` adds the field "{carry.field}", so the body must be a JSON object'
     try:
         whole = json.dumps([request.paths, request.headers, request.json, request.body])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         yield ("json",), "write only texts, numbers, true, false, null, lists and objects here"
         return
     if len(whole) > BODY_BYTES_MAX:
@@ -89,7 +87,7 @@ def _request_problems(
 def _is_json_object(body: str) -> bool:
     try:
         return isinstance(json.loads(fill_in(body, "key", 1)), dict)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
 
 
@@ -133,5 +131,5 @@ def _carry_problems(carry: ScenarioCarry) -> Iterator[str]:
     else:
         try:
             json.dumps(carry.first)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             yield 'the first token is a JSON value, such as null, "" or {}'

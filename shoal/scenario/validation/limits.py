@@ -3,8 +3,6 @@
 A field has the default range of its type, unless RANGES lists it. So new fields are checked, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TypeAlias
 

@@ -1,7 +1,5 @@
 """Lists what a scenario needs from an engine, and what each engine offers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum

@@ -1,7 +1,5 @@
 """Checks a scenario: names must exist, times must be in order, and steps must be possible."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from typing import TypeAlias

@@ -1,7 +1,5 @@
 """Finds what would keep a scenario's containers from starting: their names, folders and programs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

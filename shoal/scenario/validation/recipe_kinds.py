@@ -1,7 +1,5 @@
 """Decides which kinds of fault of the common recipe can act on which targets of a scenario."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos

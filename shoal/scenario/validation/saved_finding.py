@@ -1,7 +1,5 @@
 """Checks a scenario that has the key `finding`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.scenario.schema import model

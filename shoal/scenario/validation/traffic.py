@@ -1,7 +1,5 @@
 """Validates the entries of `traffic`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Such a read is called a checkup. It is no part of the history, because a workloa
 replicas to lag. Its client cannot write meanwhile, which must never count against the user's system.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ A first read checks that the system holds no old data. The clients then run duri
 After all faults have ended, the final reads look for lost writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Reads the workload histories that `--keep` has saved, to judge them again or export them for Jepsen."""
 
-from __future__ import annotations
-
 import io
 import random
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ A store that replicates only now and then refuses nearly all fresh tokens of oth
 waits where it was refused, until some replica has served such a token.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ All times are from the testbed's clock, taken before a call is sent and after it
 operation took effect within its recorded time, whatever the clocks and the load of the hosts are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ make a seed expensive, and evenly spread operations would still never overlap. S
 without `every` makes few operations, in bursts of several clients at once.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Collection

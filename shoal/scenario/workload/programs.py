@@ -1,7 +1,5 @@
 """Executes workload operations in containers: by one command each, or through a long-lived process."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Defines the record of a workload's operations, which is the only input of the workload's verdict."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from shoal.judge.by_model.terms import FinalState

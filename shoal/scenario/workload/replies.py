@@ -6,8 +6,6 @@ An operation has failed only if it matches the user's `failed` pattern, or is a 
 Any other outcome is unknown.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, NamedTuple
 

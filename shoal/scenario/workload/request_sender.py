@@ -3,8 +3,6 @@
 The start of a command takes far longer than a fast request. In the simulator, it takes no time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time

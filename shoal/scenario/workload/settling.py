@@ -5,8 +5,6 @@ still lack writes, a few new values, called markers, are written and read back t
 works. Markers come last, so they affect neither a passing run nor the count of lost writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

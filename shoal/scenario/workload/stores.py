@@ -1,7 +1,5 @@
 """Follows the stores of a run's ready clients, and describes them for the result."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Collection, Sequence

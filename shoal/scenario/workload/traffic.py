@@ -1,7 +1,5 @@
 """Sends the background traffic of a scenario, runs its workloads, and records the results."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

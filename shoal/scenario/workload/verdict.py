@@ -1,7 +1,5 @@
 """Judges the history of a workload, and adds the problems that its clients have met."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

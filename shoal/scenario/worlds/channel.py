@@ -1,7 +1,5 @@
 """Gives access to the stdin, stdout and stderr of a long-running command, as `docker exec -i` does."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

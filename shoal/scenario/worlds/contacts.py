@@ -1,7 +1,5 @@
 """Works out which container has talked, or has tried to talk, to which, from the events of the nodes."""
 
-from __future__ import annotations
-
 from bisect import bisect_right, insort
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, product

@@ -1,7 +1,5 @@
 """Collects the crashes in nodes from their events. A crash is a bug of Shoal, and fails the run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Implements `docker exec` and `docker logs` over any transport to the Engine API of a node."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Awaitable, Callable, Sequence
@@ -37,7 +35,7 @@ def response_body_or_raise(status: int, data: bytes) -> bytes:
         return data
     try:
         message = str(json.loads(data)["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         message = data.decode(errors="replace").strip()
     raise EngineApiError(message, status)
 

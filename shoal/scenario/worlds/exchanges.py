@@ -5,8 +5,6 @@ swarm store: watch event of revision 12: put networks/3k2x
 node-3: probe -> nobody answered: a fault cuts it off
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 

@@ -1,7 +1,5 @@
 """Defines ProgramExit: how one run of a container's main program has ended."""
 
-from __future__ import annotations
-
 import re
 from signal import Signals
 from typing import NamedTuple

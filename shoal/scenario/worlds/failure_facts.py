@@ -1,7 +1,5 @@
 """Carries the facts that decide blame and grouping from the place of a failure to its finding."""
 
-from __future__ import annotations
-
 import signal
 from dataclasses import dataclass, replace
 from http import HTTPStatus

@@ -4,8 +4,6 @@ The choice depends on words, so the line is only for quoting and for telling fai
 not decide a verdict.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 node-1  app  encapsulate to 10.99.0.3 VNI 4097  IPv4 10.0.1.2 > 10.0.1.3 ICMP echo request ... LOST on the way
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections import deque

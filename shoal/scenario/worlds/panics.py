@@ -6,8 +6,6 @@ and the exit code decide. The message and the type of the exception are merely q
 A report need not be the last output: buffered stdout and the output of exit handlers can follow it.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Sequence

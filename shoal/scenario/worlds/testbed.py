@@ -4,8 +4,6 @@ A run (play/run.py) uses only this protocol. If a world cannot do something, it 
 message names the world that can.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Assembles the output of containers into lines, and records where output was lost, in every engine."""
 
-from __future__ import annotations
-
 import signal
 from collections import deque
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@ The program's process sends a batch of calls, and blocks. If the last call is a 
 until an event or the deadline. The response carries the new time, received data and signals.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import marshal

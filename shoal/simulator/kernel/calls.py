@@ -4,8 +4,6 @@ A message holds queued calls that need no response, then one call that gets a re
 trusted: a message that fails validation kills the program.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 import msgspec

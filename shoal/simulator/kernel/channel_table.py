@@ -1,7 +1,5 @@
 """Tracks a program's channels (sockets, stdin, DNS lookups), and which of them have events to report."""
 
-from __future__ import annotations
-
 import errno
 import marshal
 from collections.abc import Callable

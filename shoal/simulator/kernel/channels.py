@@ -4,8 +4,6 @@ A channel sends its poll state and its received data to the program's process in
 need no round trip to the simulator. It sends more data only after the program has consumed the last batch.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Callable

@@ -7,8 +7,6 @@ diff` and stub programs then use the same directories.
 The directories survive a crash of the simulated host, except for unsynced changes.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import random

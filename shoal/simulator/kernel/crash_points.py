@@ -1,7 +1,5 @@
 """Follows the disk calls of a simulated container in its data folders, and stops it at crash points."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The disk of a simulated host, with its faults. Only synced data is sure to survive a power failure."""
 
-from __future__ import annotations
-
 import random
 import tempfile
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ It compares two snapshots of the files: as last synced, and as they are now. Whi
 is chosen at random, by the rules in node/disk_faults/torn_files.py and changed_names.py.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tracks which state of a directory is durable, and rolls back unsynced changes on a power failure."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

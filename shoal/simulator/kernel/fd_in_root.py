@@ -1,7 +1,5 @@
 """Opens a path inside a directory as if that were the root, so that no symlink can escape it."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

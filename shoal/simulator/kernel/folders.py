@@ -3,8 +3,6 @@
 If a simulation is killed, the next simulation removes the directories that were left behind.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
@@ -97,7 +95,7 @@ def remove(folder: Path) -> None:
         shutil.rmtree(folder)
     except FileNotFoundError:
         return
-    except (OSError, RecursionError):  # a program removed permissions, or nested thousands of levels
+    except OSError, RecursionError:  # a program removed permissions, or nested thousands of levels
         for command in (("chmod", "-R", "u+rwx"), ("rm", "-rf")):
             subprocess.run([*command, "--", folder], check=True)  # noqa: S603
     finally:

@@ -3,8 +3,6 @@
 This is the client side. The server is in ../shim/fork_server.py.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal
@@ -263,7 +261,7 @@ class ForkServer:
         compiler = self.start(request, timeout_s)
         try:
             return msgspec.json.decode(compiler.connection.recv(BUFFER_BYTES), type=prepared(dict[str, str]))
-        except (BlockingIOError, ConnectionError, msgspec.DecodeError):
+        except BlockingIOError, ConnectionError, msgspec.DecodeError:
             return {}  # each run then compiles the program itself, and shows what goes wrong
         finally:
             compiler.kill_and_wait()

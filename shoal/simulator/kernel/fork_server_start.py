@@ -7,8 +7,6 @@ jails, and callers decide whether that is acceptable.
 Each attempt uses a new process, because an AppArmor restriction cannot be undone.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct
@@ -116,7 +114,7 @@ def _try_start_fork_server(
         if way == "crun":
             process.wait(timeouts.HANG_S * timeouts.timeout_scale_factor())
             reason = crun.error_message(log.read_bytes())
-    except (TimeoutError, subprocess.TimeoutExpired):
+    except TimeoutError, subprocess.TimeoutExpired:
         # Trying the next way would cost a slow machine its jails.
         _kill_server(link, process)
         raise TimedOut(f"{python} has not started in time: {timeouts.REMEDY}") from None

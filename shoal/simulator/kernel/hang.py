@@ -1,7 +1,5 @@
 """Finds the source line at which a simulated program is stuck, for example in an infinite loop."""
 
-from __future__ import annotations
-
 import re
 import signal
 import time

@@ -3,8 +3,6 @@
 Real inode numbers would break replays, because they depend on which simulations this process ran before.
 """
 
-from __future__ import annotations
-
 INODES_MAX = 1 << 18
 """More files than the disk can hold at once."""
 

@@ -1,7 +1,5 @@
 """Forwards a program's output, from Python or from C code, to its container's stdout and stderr."""
 
-from __future__ import annotations
-
 import re
 
 import msgspec

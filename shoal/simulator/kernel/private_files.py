@@ -4,8 +4,6 @@ This matters only if root runs the simulation. Programs then run as an unprivile
 are mounted over the files that this user cannot read.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

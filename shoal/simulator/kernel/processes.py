@@ -1,7 +1,5 @@
 """Starts a program in any language as a real process: in a jail, or with the user's full privileges."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -1,7 +1,5 @@
 """Runs the programs of simulated containers: stub programs, and users' Python on virtual time."""
 
-from __future__ import annotations
-
 import os
 import random
 import stat

@@ -1,7 +1,5 @@
 """Suspends the asyncio task that serves a simulated program until an event arrives or a deadline passes."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.node.interfaces import Clock, Timer

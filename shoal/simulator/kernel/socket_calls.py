@@ -3,8 +3,6 @@
 The program sees an OSError raised here as the call's errno.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable
 from typing import Any

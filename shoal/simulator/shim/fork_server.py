@@ -146,7 +146,7 @@ def _start_program(
     connection, errors, *files = array.array("i", control_data[0][2])
     posix.dup2(errors, 1)
     description = json.loads(request)
-    given = dict(zip(description.get("numbers", ()), files))  # noqa: B905 - Python 3.9 has no strict
+    given = dict(zip(description.get("numbers", ()), files))
     posix.dup2(given.get(2, errors), 2)
     jail.enter(template, jail.parse_jail(description["jail"]), keep=[connection, *files])
     if "command" in description:

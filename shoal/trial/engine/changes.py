@@ -6,8 +6,6 @@ container, run a command, connect to a published port, or ask for an exit code. 
 left out. So is a `down` and `up` before their first use of the project, which Shoal has started for them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

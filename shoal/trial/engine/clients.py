@@ -1,7 +1,5 @@
 """Reads from the command line of a client what it is doing, which its single requests do not reveal."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from contextlib import suppress

@@ -4,8 +4,6 @@ They undo the variables, and refuse the options, with which a script would leave
 turn BuildKit off, and lend Shoal's Compose to a user who has none.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

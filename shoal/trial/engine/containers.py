@@ -1,7 +1,5 @@
 """Serves the routes of containers and execs, for the handles of the project and for the tests' own ones."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
@@ -267,8 +265,8 @@ async def _until(stopped: asyncio.Event, work: Awaitable[Value]) -> Value | None
 
 
 async def _pieces_until(
-    stopped: asyncio.Event, pieces: AsyncGenerator[bytes, None], last: Callable[[], bytes] | None = None
-) -> AsyncGenerator[bytes, None]:
+    stopped: asyncio.Event, pieces: AsyncGenerator[bytes], last: Callable[[], bytes] | None = None
+) -> AsyncGenerator[bytes]:
     """Yield the pieces of a stream. If a handle is stopped before its end, finish with ``last``."""
     while piece := await _until(stopped, anext(pieces, b"")):
         yield piece
@@ -276,7 +274,7 @@ async def _pieces_until(
         yield last()
 
 
-async def _preceded_by(first: bytes, pieces: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+async def _preceded_by(first: bytes, pieces: AsyncGenerator[bytes]) -> AsyncGenerator[bytes]:
     if first:
         yield first
     async for piece in pieces:

@@ -1,7 +1,5 @@
 """Leads the mounts of a container of the tests to the private copies of the user's paths."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import suppress

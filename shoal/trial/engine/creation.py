@@ -1,7 +1,5 @@
 """Creates a real container for the tests, on a host where it finds its volumes, networks and neighbors."""
 
-from __future__ import annotations
-
 import copy
 import os
 from collections.abc import Iterator, Mapping, Sequence

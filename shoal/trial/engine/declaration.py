@@ -4,8 +4,6 @@ Compose writes its files, env files and name into the labels of each container. 
 environment of its process, `docker compose config` prints the project that the tests mean.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Merges the events of all hosts with those of the handles, for `docker events` and `docker compose up`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -61,7 +59,7 @@ class EventRoutes:
                 opened.callback(sources[-1].cancel)
         asyncio.gather(*sources, return_exceptions=True).add_done_callback(lambda _: queue.put_nowait(None))
 
-        async def pieces() -> AsyncGenerator[bytes, None]:
+        async def pieces() -> AsyncGenerator[bytes]:
             while queue.qsize() < BACKLOG_MAX and (entry := await queue.get()) is not None:
                 handle, event = entry
                 shown = _of_handle(event, handle, project) if handle else event
@@ -70,7 +68,7 @@ class EventRoutes:
 
         return StreamingResponse(pieces(), {"Content-Type": JSON_TYPE}, opened.close)
 
-    async def _read_events(self, pieces: AsyncGenerator[bytes, None], queue: _Queue) -> None:
+    async def _read_events(self, pieces: AsyncGenerator[bytes], queue: _Queue) -> None:
         rest = b""
         async for piece in pieces:
             *lines, rest = (rest + piece).split(b"\n")

@@ -1,7 +1,5 @@
 """Follows the commands that the tests run in services, so that a fault can wait for them."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Shows the containers of the project as Compose would have made them, and as the tests have left them."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Sends Engine API requests to the hosts of a cluster, and passes their answers on."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
@@ -154,7 +152,7 @@ def _end_to_end(headers: Mapping[str, str]) -> dict[str, str]:
     return {str(name): value for name, value in headers.items() if name.lower() not in _OF_ONE_CONNECTION}
 
 
-async def _pieces_of(answer: aiohttp.ClientResponse) -> AsyncGenerator[bytes, None]:
+async def _pieces_of(answer: aiohttp.ClientResponse) -> AsyncGenerator[bytes]:
     with contextlib.suppress(aiohttp.ClientError):  # a fault has killed the host, so the stream ends
         async for piece in answer.content.iter_any():
             yield piece

@@ -1,7 +1,5 @@
 """Serves the routes of images, as if all hosts had one store."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import tarfile
@@ -179,9 +177,7 @@ class ImageRoutes:
             if "build" in definition:
                 await self.bring_to(host, image_of(project.model, service))
 
-    async def _remembering(
-        self, pieces: AsyncGenerator[bytes, None], query: str
-    ) -> AsyncGenerator[bytes, None]:
+    async def _remembering(self, pieces: AsyncGenerator[bytes], query: str) -> AsyncGenerator[bytes]:
         identity, rest = "", b""
         async for piece in pieces:
             *lines, rest = (rest + piece).split(b"\n")
@@ -245,7 +241,7 @@ def _json_query(request: Request, name: str) -> dict[str, str]:
 
 
 def _progress(*messages: object) -> Answer:
-    async def pieces() -> AsyncGenerator[bytes, None]:
+    async def pieces() -> AsyncGenerator[bytes]:
         for message in messages:
             yield json_bytes(message)
 

@@ -1,7 +1,5 @@
 """Serves the routes that start, stop and remove containers. changes.py does it for those of the project."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Serves the routes of networks and volumes. Those of the project appear under Compose's names."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Serves the Engine API to the tests on this machine, and cleans up after each of their runs."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Holds what the routes of the tests' engine share."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

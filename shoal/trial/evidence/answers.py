@@ -4,8 +4,6 @@ An error that the application admits is an expected result of a fault, and excus
 error that made them fail, though: one that they have retried successfully would hide wrong data.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Recognizes the calls that no test causes directly: fetching a job, opening a session, a periodic task."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence

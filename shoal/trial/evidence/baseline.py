@@ -1,7 +1,5 @@
 """Defines what is known about an application from its runs without a fault."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

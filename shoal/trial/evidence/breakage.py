@@ -1,7 +1,5 @@
 """Reads from the calls of failing tests which service has stopped working."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Collection, Iterable, Sequence

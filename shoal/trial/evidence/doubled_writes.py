@@ -1,7 +1,5 @@
 """Finds the writes that a fault has made take effect twice, from the calls alone. The tests may well pass."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Recognizes a Redis counter that hands out ids. If it counts twice, an id is only skipped."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from shoal.cluster.calls.entries import Call

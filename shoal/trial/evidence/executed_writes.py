@@ -1,7 +1,5 @@
 """Finds the writes that a server has carried out, and those that it has carried out again after a fault."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Learns which writes each write request of the tests causes, and finds those that are late or missing."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Tells the calls with which tests prepare or check data from those of an application inside the tests."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from shoal.cluster.calls.entries import Call

@@ -1,7 +1,5 @@
 """Builds the call graph from the log of calls."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from shoal.cluster.calls.entries import Call, Connection, Link, is_work, link_of, verb_of

@@ -4,8 +4,6 @@ A caller cannot tell a lost reply from a lost request. If the tests pass on the 
 of no error. If they then fail on the second, that is for lack of the write.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from shoal.cluster.calls.entries import Call, link_of, verb_and_table

@@ -4,8 +4,6 @@ No packet carries them, so a plugin in the tests reports them. With them, that a
 their requests, and are judged like those of a service.
 """
 
-from __future__ import annotations
-
 import itertools
 import zlib
 from collections.abc import Sequence

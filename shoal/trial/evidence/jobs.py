@@ -3,8 +3,6 @@
 A mark is a kind of call together with a size, so this works for any protocol, even TLS.
 """
 
-from __future__ import annotations
-
 import functools
 import operator
 from collections import Counter

@@ -1,7 +1,5 @@
 """Reads what has become of a request after one of its writes has failed."""
 
-from __future__ import annotations
-
 import itertools
 from bisect import bisect_left
 from dataclasses import dataclass

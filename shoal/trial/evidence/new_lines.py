@@ -1,7 +1,5 @@
 """Picks the log lines that a fault has caused: lines whose pattern never occurs without faults."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable

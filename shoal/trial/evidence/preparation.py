@@ -3,8 +3,6 @@
 An outage of such a service begins after those commands. Otherwise the tests would never reach a request.
 """
 
-from __future__ import annotations
-
 from shoal.trial.evidence.runs import UserTestsResult
 
 

@@ -1,7 +1,5 @@
 """Finds the services that the tests reach, so that no result claims anything about the others."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from shoal.cluster.calls.entries import Link, is_work, link_of

@@ -1,7 +1,5 @@
 """Recognizes whether and how a caller retries a call that has failed."""
 
-from __future__ import annotations
-
 import itertools
 from typing import NamedTuple
 

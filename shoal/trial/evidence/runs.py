@@ -1,7 +1,5 @@
 """Defines a run of the user's tests."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Reads from two executions of a write whether the second has had an effect of its own."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from shoal.cluster.calls.entries import ANSWERED, Call, is_work

@@ -1,7 +1,5 @@
 """Finds the tests that cause the call of a site, and that call again in a run of only those tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Finds the places in an application that make a call in each run of the tests."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Defines when each test of a run has run, as far as the test runner has told."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Relates each call to the request that its container was serving."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

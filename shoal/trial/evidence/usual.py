@@ -1,7 +1,5 @@
 """Learns which calls the application makes when the tests run without a fault."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace

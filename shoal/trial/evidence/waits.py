@@ -1,7 +1,5 @@
 """Measures how long a caller waits for a reply or a connection, and what it does with a late reply."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

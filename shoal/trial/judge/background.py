@@ -1,7 +1,5 @@
 """Judges a job or a periodic task that has met a long outage of a server which it needs."""
 
-from __future__ import annotations
-
 from shoal.trial.evidence.background import PeriodicCallEnded
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import Unexplained

@@ -1,7 +1,5 @@
 """Judges an application that has not recovered from a fault."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.cluster.calls.entries import Link

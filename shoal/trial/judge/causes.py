@@ -4,8 +4,6 @@ Timing alone can fail the tests once. So a finding needs a control that passes w
 for a lost job, a second try that shows the same id.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Defines the input and the output of the functions that judge an observation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias

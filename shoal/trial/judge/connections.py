@@ -1,7 +1,5 @@
 """Judges how a caller treats its connections: timeouts, late and incomplete replies, and pools."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A store's own reply proves it. Where only the callee knows what a call does, the run is undecided.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.cluster.calls.entries import is_work

@@ -5,8 +5,6 @@ errors, or while its work is late. It is harm if they fail on answers that look 
 arrives, or if they do not pass again on the same data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal

@@ -4,8 +4,6 @@ An exact id names one bug: `unsafe-retry:web:db:RPUSH@POST-orders`. The part bef
 covers the bugs of that kind at all places. Ids need no quotes in a shell, and hold no known secret.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

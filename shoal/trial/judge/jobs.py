@@ -1,7 +1,5 @@
 """Judges what becomes of the job or the request that a service has when it is killed or stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.trial.evidence.runs import describe_failure

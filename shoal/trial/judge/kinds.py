@@ -1,7 +1,5 @@
 """Gives each finding its severity and its remedy."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

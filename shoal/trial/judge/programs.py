@@ -1,7 +1,5 @@
 """Judges exits and comebacks. scenario/automatic decides, as for `shoal play`; this names the finding."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

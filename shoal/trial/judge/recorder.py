@@ -1,7 +1,5 @@
 """Collects what `shoal try` learns, and keeps one finding for each cause."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import time

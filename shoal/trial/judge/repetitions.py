@@ -1,7 +1,5 @@
 """Judges a write that has arrived twice, because of a retry or because a job was delivered again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from shoal.trial.evidence.retries import Retry

@@ -4,8 +4,6 @@ Each other rule knows one kind of bug, and stays silent if its evidence is incom
 pass, every gap in those rules would hide a bug. So harm without a finding makes the run undecided.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 

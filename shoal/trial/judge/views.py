@@ -6,8 +6,6 @@ that no failed request or job, stopped service or known wrong data explains. It 
 at a failed request, unless it knows that the view is not the reason.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Judges what a caller makes of a failed call: a storm of retries, a false success, a half-done request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error

@@ -1,7 +1,5 @@
 """Starts a Compose project on a live cluster, as often as the experiments need a fresh start."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Learns the project from the tests' own Compose commands, if Shoal cannot find or start it by itself."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress

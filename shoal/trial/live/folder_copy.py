@@ -1,7 +1,5 @@
 """Copies a folder of the user so that her tests find in the copy what they find in the folder."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

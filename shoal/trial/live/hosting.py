@@ -1,7 +1,5 @@
 """Gives each copy of a project a temporary cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import os

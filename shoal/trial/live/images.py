@@ -1,7 +1,5 @@
 """Brings images to the tests' own containers, and the very images of the first copy to further copies."""
 
-from __future__ import annotations
-
 import tempfile
 import threading
 from collections.abc import Callable

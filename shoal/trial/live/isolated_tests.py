@@ -1,7 +1,5 @@
 """Gives the tests of a further copy their own view of the user's folders, processes and localhost."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """Keeps the tests on this machine from the user's own servers, which they would take for the project's."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -1,7 +1,5 @@
 """Checks the input of `shoal try`, and places its project on hosts."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import shutil

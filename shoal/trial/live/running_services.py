@@ -1,7 +1,5 @@
 """Starts, renews and removes the containers of a project, for one stage."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field

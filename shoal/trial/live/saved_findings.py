@@ -1,7 +1,5 @@
 """Plays a scenario that has the key `finding`, by repeating its experiments of `shoal try`."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Finds what two copies of a project would share, so that only one copy may run."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Fits the tests' own stops and restarts of services between the experiments of one stage."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

@@ -1,7 +1,5 @@
 """Gives the tests on this machine their Docker engine, for as long as one start of the project lasts."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence

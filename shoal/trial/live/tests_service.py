@@ -3,8 +3,6 @@
 A service of the second kind becomes idle: its container only waits, and each test run is a command in it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import PurePath

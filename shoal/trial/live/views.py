@@ -1,7 +1,5 @@
 """Keeps a snapshot of the project's folder, and makes from it a view for the tests of each further copy."""
 
-from __future__ import annotations
-
 import os
 import socket
 import tempfile

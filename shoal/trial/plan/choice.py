@@ -1,7 +1,5 @@
 """Chooses the experiments of `shoal try` from the calls that the application makes without a fault."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Defines the kinds of experiment of `shoal try`, and one planned experiment."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

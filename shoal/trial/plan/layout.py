@@ -1,7 +1,5 @@
 """Spreads a Compose project over emulated hosts, so that killing a host hits only one service if possible."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Orders the planned experiments, so that a short run finds what matters most."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Hands the planned experiments to the copies of a project, so that the long waits run side by side."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from shoal.trial.evidence.sites import CallSite

@@ -1,7 +1,5 @@
 """Examines the work for which no request waits: fetching a job, a job in an outage, and periodic tasks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Closes a connection before the end of a reply, to find callers that store an incomplete download."""
 
-from __future__ import annotations
-
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep
 from shoal.trial.evidence.lost_writes import request_reported_as_done
 from shoal.trial.procedures.recovery import leave_wrong_data, recover_from_call_fault

@@ -1,7 +1,5 @@
 """Examines an application that stays broken, by restarting one service at a time."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from shoal.cluster.calls.entries import Link, link_of

@@ -1,7 +1,5 @@
 """Records how the programs of a project have ended and come back, with the probes of `shoal play`."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Collection, Sequence
 

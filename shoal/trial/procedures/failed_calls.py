@@ -1,7 +1,5 @@
 """Makes a call fail before it arrives, to find ignored errors, half-done requests and retry storms."""
 
-from __future__ import annotations
-
 import dataclasses
 import itertools
 

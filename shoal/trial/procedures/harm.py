@@ -1,7 +1,5 @@
 """Examines the harm that a procedure has left unexplained: it waits for missing writes, and tries again."""
 
-from __future__ import annotations
-
 from shoal.trial.judge.causes import REDELIVERY_OUTAGES, needs_second_try, suspected_finding, wait_limit_s
 from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.harm import Harm, find_harm, has_backlog

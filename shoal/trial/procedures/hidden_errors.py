@@ -1,7 +1,5 @@
 """Finds out whether an application inside the tests hides a failed write, where Shoal sees no request."""
 
-from __future__ import annotations
-
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error
 from shoal.trial.evidence.runs import FaultedRun

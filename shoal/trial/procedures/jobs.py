@@ -1,7 +1,5 @@
 """Kills or stops a worker in the middle of a job, and restarts it at once."""
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import nullcontext
 from dataclasses import dataclass, replace

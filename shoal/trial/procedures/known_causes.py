@@ -1,7 +1,5 @@
 """Recognizes trouble that an earlier finding explains, so that it is not examined again."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Tells a job that was slower than the baseline from a daemon that has given up with exit code 0."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shoal.scenario.automatic.crashes import UP_S

@@ -1,7 +1,5 @@
 """Delivers a reply after the timeout, to see whether the caller takes it for the reply to its next call."""
 
-from __future__ import annotations
-
 from shoal.cluster.calls.entries import Call
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep
 from shoal.trial.evidence.runs import UserTestsResult

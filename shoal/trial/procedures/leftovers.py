@@ -1,7 +1,5 @@
 """Makes the controls that tell damaged data from what an interrupted run of the tests leaves behind."""
 
-from __future__ import annotations
-
 from shoal.cluster.calls.entries import link_of
 from shoal.node.calls.kinds import matches_kind
 from shoal.scenario.schema import model

@@ -1,7 +1,5 @@
 """Loses the reply to a write, to find retries that are not safe."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial

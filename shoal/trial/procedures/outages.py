@@ -1,7 +1,5 @@
 """Takes services or whole links away, to see whether the application recovers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """Ends pooled connections while nobody uses them, to see whether a later request pays for it."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.cluster.calls.entries import Connection, Link, link_of

@@ -1,7 +1,5 @@
 """Waits for the application to recover from a fault, and leaves it working for the next experiment."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Sequence
 from contextlib import nullcontext

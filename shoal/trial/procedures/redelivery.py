@@ -3,8 +3,6 @@
 The tests are paused until the job has been done again. Otherwise they would see the first write, and pass.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -5,8 +5,6 @@ experiment is made anew with the whole command. Since a fault can also harm what
 the whole command must pass before anything is restarted, and before the experiment counts for good.
 """
 
-from __future__ import annotations
-
 from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.selection import Selection, is_worth_selecting, select_for

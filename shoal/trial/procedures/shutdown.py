@@ -1,7 +1,5 @@
 """Stops a service gracefully while it serves a request, as a deployment does."""
 
-from __future__ import annotations
-
 from shoal.cluster.calls.entries import Call
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep

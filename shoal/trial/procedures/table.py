@@ -1,7 +1,5 @@
 """Lists the procedure of each kind of experiment, and carries one out."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Holds a reply back, or leaves a new connection unanswered, to measure the caller's timeouts."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from abc import ABC, abstractmethod

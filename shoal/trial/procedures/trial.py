@@ -1,7 +1,5 @@
 """Defines Trial, through which a procedure acts on a copy of the project, and fills its record."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncIterator, Awaitable, Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Formats the timeouts and retries that `shoal try` has measured, in a few lines for each link."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from shoal.judge.values import counted

@@ -1,7 +1,5 @@
 """Formats the evidence of one finding or one experiment of `shoal try` as lines of text."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 

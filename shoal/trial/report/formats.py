@@ -1,7 +1,5 @@
 """Formats the result of `shoal try` as JSON and as JUnit XML."""
 
-from __future__ import annotations
-
 import xml.etree.ElementTree as ElementTree
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Sorts findings, and joins those that the same default causes in several places."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

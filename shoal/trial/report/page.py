@@ -1,7 +1,5 @@
 """Builds the HTML report of `shoal try`. page/experiments.js draws it."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import asdict, replace
 

@@ -1,7 +1,5 @@
 """Words the progress of `shoal try`, with a line for each fault that has been tested."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shoal.judge.values import counted

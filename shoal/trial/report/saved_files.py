@@ -1,7 +1,5 @@
 """Saves what `shoal try` leaves for the user: a scenario for each finding, and the files that tests name."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Formats the result of `shoal try` for a terminal: findings, calls, gaps and verdict."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Defines a running copy of the project, and what the experiments on all copies share."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Runs the tests without a fault, and records the application's normal behaviour as a baseline."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial

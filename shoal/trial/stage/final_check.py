@@ -1,7 +1,5 @@
 """Checks the assertions of a project's programs, and Shoal itself, before the project is removed."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 

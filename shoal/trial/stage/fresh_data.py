@@ -4,8 +4,6 @@ New containers would also repair what a fault has broken. So after a fault, the 
 data. The project is renewed only if they pass, or fail just as they do there without a fault.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Starts further copies of a project, for as long as they share nothing, have work, and fit the machine."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack

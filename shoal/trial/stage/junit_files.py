@@ -1,7 +1,5 @@
 """Finds the JUnit files that a run of the user's tests has written, on this machine or in a container."""
 
-from __future__ import annotations
-
 import asyncio
 import glob
 import itertools

@@ -1,7 +1,5 @@
 """Finds the user's tests, or what can stand in for them: health checks, and ports that speak HTTP."""
 
-from __future__ import annotations
-
 import asyncio
 
 from shoal.machine import timeouts

@@ -1,7 +1,5 @@
 """Has the first copy repeat in the user's real folders what a further copy has seen in its view."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from shoal.trial.judge.recorder import ResultRecorder

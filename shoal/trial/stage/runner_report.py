@@ -1,7 +1,5 @@
 """Sorts the tests of a runner's report by their outcome, and gives them short names."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Remembers which experiments can be made with only a few tests, and how that has gone so far."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from shoal.cluster.calls.entries import Link

@@ -1,7 +1,5 @@
 """Lets `shoal try` run the user's tests and inject faults in a running Compose project."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

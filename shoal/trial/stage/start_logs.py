@@ -1,7 +1,5 @@
 """Describes the containers of a Compose project that has not come up."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A failure is confirmed in such a turn, so that the load of the other copies' tests cannot be its cause.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, nullcontext

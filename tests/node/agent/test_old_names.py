@@ -1,7 +1,5 @@
 """plugin_timeout_s was called plugin_patience_s. Both names work wherever a setting can be given."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from unittest import mock

@@ -1,7 +1,5 @@
 """Node settings about addresses: how they are given, and what comes of them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A scope of tasks: what becomes of work that is started while the scope closes."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A wrong configuration is refused before anything starts, in the words in which it was written."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Requests to the app as a client would make them, without sockets."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

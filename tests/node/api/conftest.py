@@ -1,7 +1,5 @@
 """The Engine API over an in-memory backend."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

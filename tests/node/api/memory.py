@@ -4,8 +4,6 @@ It keeps real records (node/model), and refuses what a node refuses, with the sa
 concerns only addresses, routes or other nodes it does not know.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence

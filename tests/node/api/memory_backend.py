@@ -1,7 +1,5 @@
 """The node itself, its swarm, and the whole backend, in memory."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Sequence
 from random import Random
 
@@ -101,7 +99,7 @@ class MemoryFormation:
         raise Unavailable("This node is not part of a swarm")
 
 
-async def _no_log(_task: TaskRecord, _spec: DockerLogsOptions) -> AsyncGenerator[Output, None]:
+async def _no_log(_task: TaskRecord, _spec: DockerLogsOptions) -> AsyncGenerator[Output]:
     """There are no tasks."""
     return
     yield

@@ -1,7 +1,5 @@
 """Containers, their programs and execs, and images, in memory."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Programs of the in-memory backend: a handful of commands with real input, output, signals and ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 

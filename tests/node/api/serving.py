@@ -1,7 +1,5 @@
 """Nodes on a unix socket for real clients: the in-memory backend, a whole agent, or one that runs already."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import AsyncIterator, Sequence

@@ -1,7 +1,5 @@
 """What every request meets: version, path, body, and errors as answers."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

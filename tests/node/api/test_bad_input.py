@@ -3,8 +3,6 @@
 The answer is a status with a message; never an exception, and nothing stays behind.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

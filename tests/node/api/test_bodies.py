@@ -3,8 +3,6 @@
 A field of the wrong kind is refused, as Go's decoder refuses it, and what is refused leaves nothing behind.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

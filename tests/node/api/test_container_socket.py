@@ -1,7 +1,5 @@
 """The tables that decide which routes a container may use, and which paths are its host's."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from pathlib import Path

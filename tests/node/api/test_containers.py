@@ -1,7 +1,5 @@
 """Containers over HTTP: made, shown, started, ended and taken away."""
 
-from __future__ import annotations
-
 import json
 from urllib.parse import quote
 

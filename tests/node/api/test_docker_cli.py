@@ -4,8 +4,6 @@ Every test runs against the in-memory backend and against a whole node, which so
 node that runs already: SHOAL_TEST_DOCKER_HOST=unix:///... pytest tests/node/api/test_docker_cli.py
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

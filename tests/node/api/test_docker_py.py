@@ -1,7 +1,5 @@
 """docker-py 7.2, the other client: lists for filters, GET /version first, and its own reading of streams."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """NetworkSettings.Networks while a container runs, before, and after."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Small behaviours for which moby's own tests, or its source, give the value."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

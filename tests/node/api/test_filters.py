@@ -1,7 +1,5 @@
 """How a filter's values match."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

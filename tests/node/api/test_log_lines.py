@@ -1,7 +1,5 @@
 """How `docker logs` shows long lines, and bytes that are no UTF-8."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.api.frames import LogStreamEncoder

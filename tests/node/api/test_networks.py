@@ -1,7 +1,5 @@
 """Networks over HTTP: made, shown, selected, joined and taken away."""
 
-from __future__ import annotations
-
 import json
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """What depends on a client's API version. The values are those of moby's integration tests."""
 
-from __future__ import annotations
-
 from shoal.simulator.world import World
 from tests.node.containers.test_run_options import ask, running
 from tests.shoal.simulator.play import play

@@ -1,7 +1,5 @@
 """What runs in containers, over HTTP: wait, attach, logs, exec, top, resize."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

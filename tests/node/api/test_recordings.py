@@ -4,8 +4,6 @@ Keys and types must agree. What differs stands in the lists below, with its reas
 is newer (1.50; moby docs/api/version-history.md).
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The conversation between a user's connection and a program's terminal."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """The swarm over HTTP: looked at, and its nodes changed."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.parse import quote

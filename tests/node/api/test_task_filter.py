@@ -1,7 +1,5 @@
 """The `is-task` filter of `docker ps`."""
 
-from __future__ import annotations
-
 import msgspec
 
 from shoal.node.api.app import EngineApiApp

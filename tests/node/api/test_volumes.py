@@ -1,7 +1,5 @@
 """Volumes as the Engine API shows them, and what containers mount of them."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """`attach` over a websocket, as pages in browsers do it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import aiohttp

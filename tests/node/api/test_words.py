@@ -1,7 +1,5 @@
 """Times and logs as people and clients read them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.api.docker_json.containers import status_text

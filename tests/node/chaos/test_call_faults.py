@@ -1,7 +1,5 @@
 """Faults of single calls and the log of calls, between simulated containers on two hosts."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """A node's clock that runs wrongly."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

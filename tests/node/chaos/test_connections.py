@@ -1,7 +1,5 @@
 """Which connections a partition of flows cuts, in cases that tests/tools/fault_model does not draw."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

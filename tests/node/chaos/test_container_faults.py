@@ -1,7 +1,5 @@
 """Faults of one container, one protocol or one port, also between two containers of one host."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Each fault counts what it has touched, and the counts outlast it."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -1,7 +1,5 @@
 """What each kind of fault does to traffic, in numbers that a user would check."""
 
-from __future__ import annotations
-
 import random
 from itertools import groupby, pairwise
 

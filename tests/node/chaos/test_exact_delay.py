@@ -1,7 +1,5 @@
 """A delay includes the time that nodes need for a frame."""
 
-from __future__ import annotations
-
 import random
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """When containers may exchange frames past the switchboard: nobody looks on, and nothing is broken."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Faults at name servers and at published ports, on whole nodes."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.faults import Direction

@@ -1,7 +1,5 @@
 """Faults of every kind on whole nodes, and what a user sees of each."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

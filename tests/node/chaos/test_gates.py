@@ -1,7 +1,5 @@
 """Faults on the telemetry that a node sends out."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

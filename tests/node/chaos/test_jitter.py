@@ -1,7 +1,5 @@
 """Jitter keeps the mean of a delay, and the order within each connection."""
 
-from __future__ import annotations
-
 import random
 import statistics
 

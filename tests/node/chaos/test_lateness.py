@@ -1,7 +1,5 @@
 """A node measures how late it delivers delayed packets, and says so only if that matters."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.lateness import LatenessMeter

@@ -1,7 +1,5 @@
 """A fault between two containers holds however they address each other: once, and for nobody else."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """A closed port counts the segments of a super-frame, as `shoal drops` does."""
 
-from __future__ import annotations
-
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane

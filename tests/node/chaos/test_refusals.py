@@ -1,7 +1,5 @@
 """A partition that rejects tells TCP at once: it resets open connections, and refuses new ones."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -1,7 +1,5 @@
 """Faults do to a super-frame what they do to its segments, and leave it whole where they can."""
 
-from __future__ import annotations
-
 import math
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """A node that a fault cuts off from the store, against the store in memory."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator, Coroutine

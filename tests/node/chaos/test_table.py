@@ -1,7 +1,5 @@
 """Faults are judged by plane, direction and peer, and end by themselves."""
 
-from __future__ import annotations
-
 import math
 import random
 

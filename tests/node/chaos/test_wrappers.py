@@ -1,7 +1,5 @@
 """Faults on whole seams: a fabric between nodes, on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Coroutine

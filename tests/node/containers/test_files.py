@@ -1,7 +1,5 @@
 """Files of containers: kept across starts, copied in and out, compared with the image."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -1,7 +1,5 @@
 """Health checks: from `docker run --health-cmd` to what inspect, ps and events say."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What `docker run`, `update` and `exec` say of limits, logs, users and directories."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

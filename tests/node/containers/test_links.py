@@ -1,7 +1,5 @@
 """`--link` on the default bridge, as it was before networks had name servers."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

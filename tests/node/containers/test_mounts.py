@@ -1,7 +1,5 @@
 """What a container mounts: read from the request, and refused in the words of engine 28.5."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Small things that a real engine does, found by comparing with one (tests/tools/differential)."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 

@@ -1,7 +1,5 @@
 """No PID that the Engine API shows for a stub can be that of a process of the machine."""
 
-from __future__ import annotations
-
 from shoal.node.api.docker_json.services import _task_status_json
 from shoal.node.model.service import TaskStatus
 from shoal.simulator.world import World

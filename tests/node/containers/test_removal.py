@@ -1,7 +1,5 @@
 """A container that somebody removes while it is about to start."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Containers that start again by themselves, and what a node's end and return make of them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """What `docker run` and `network connect` are told, from the Engine API to what is there; filters of `ps`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """What fails half-way leaves nothing behind: no address, port, endpoint or sandbox."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -1,7 +1,5 @@
 """Options of a container that contradict each other, and endpoint settings that a network refuses."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Volumes and tmpfs of simulated containers: who sees which files, and when they go."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

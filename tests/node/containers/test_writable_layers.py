@@ -1,7 +1,5 @@
 """What containers have written, kept in a node's own store."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

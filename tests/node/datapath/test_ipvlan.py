@@ -1,7 +1,5 @@
 """An ipvlan parent with frames that no stack would send."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

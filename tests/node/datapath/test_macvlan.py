@@ -1,7 +1,5 @@
 """VLANs on the cable, and who hears whom on an interface with macvlan containers: frame by frame."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

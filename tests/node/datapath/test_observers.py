@@ -1,7 +1,5 @@
 """Those who look on at a switchboard: several at once, and what they hear of drops elsewhere."""
 
-from __future__ import annotations
-
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.hop import ObservedFrameHop

@@ -1,7 +1,5 @@
 """Switchboards and routers keep super-frames whole, and count and drop as they do for the segments."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

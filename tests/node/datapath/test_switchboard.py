@@ -1,7 +1,5 @@
 """Frames inside a node and between two: delivered, or dropped under one name."""
 
-from __future__ import annotations
-
 import os
 import random
 

@@ -1,7 +1,5 @@
 """What a tunnel endpoint believes, and whom it listens to."""
 
-from __future__ import annotations
-
 from shoal.node.datapath.address_table import AGEING_S
 from shoal.node.datapath.vtep import Vtep
 

@@ -4,8 +4,6 @@ The resolver files below are those of the engine's own golden tests (moby 28.2:
 libnetwork/internal/resolvconf/testdata) with the header that libnetwork/sandbox_dns_unix.go sets.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.dns.files import (

@@ -1,7 +1,5 @@
 """Queries to 127.0.0.11, asked and read with an independent codec."""
 
-from __future__ import annotations
-
 import random
 
 import dns.flags

@@ -1,7 +1,5 @@
 """A network's names as endpoints come and go."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

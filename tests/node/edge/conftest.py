@@ -1,7 +1,5 @@
 """A node's gRPC side, served, and a client of it."""
 
-from __future__ import annotations
-
 import random
 import socket
 from collections.abc import AsyncIterator

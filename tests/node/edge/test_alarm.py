@@ -1,7 +1,5 @@
 """An alarm ends the event loop's wait, although the loop has no timer for it."""
 
-from __future__ import annotations
-
 import re
 import selectors
 import time

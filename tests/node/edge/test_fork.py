@@ -1,7 +1,5 @@
 """Nodes are forked from a process that has imported everything: importing must start nothing."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The disk of a node becomes full: a real, small file system, in a mount namespace of the node's own."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 import sys

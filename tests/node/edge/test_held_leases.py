@@ -1,7 +1,5 @@
 """A lease ends when a fault keeps its renewals away, and not when the node or the store is only slow."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """A node as a process: it says when it is ready, why it is not, and ends when told."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

@@ -1,7 +1,5 @@
 """The data path port, firewalls between hosts, and swarm settings without an effect, on virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.faults import IpProtocol, Scope

@@ -1,7 +1,5 @@
 """Swarms that users form themselves, in a simulated world: init, join, leave, and what goes wrong."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

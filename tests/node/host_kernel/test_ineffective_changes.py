@@ -1,7 +1,5 @@
 """Which firewall rules are named as ineffective, and when."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

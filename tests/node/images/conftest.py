@@ -1,7 +1,5 @@
 """Clusters and registries for the tests of images."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import tempfile

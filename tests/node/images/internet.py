@@ -4,8 +4,6 @@ laptop .1 --- .2  a name server; pypi.org and example.com, by HTTP and HTTPS
               .3  registry-1.docker.io
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

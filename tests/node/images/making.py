@@ -1,7 +1,5 @@
 """Makes images as other tools would: nothing here uses Shoal's own code."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -3,8 +3,6 @@
 Like the originals, they start as root, prepare their folders, and go on as a user of their own.
 """
 
-from __future__ import annotations
-
 import gzip
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Registries on loopback: Debian's docker-registry, and one that does wrong on purpose."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -1,7 +1,5 @@
 """A user's terminal, with a home, a store of layers and clusters of its own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

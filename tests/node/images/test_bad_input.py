@@ -1,7 +1,5 @@
 """Layers that attack, registries that fail, and a full disk."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """`docker build`, with real commands."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import textwrap

@@ -1,7 +1,5 @@
 """Which files a build sees: COPY's flags, mounts, and Dockerfiles and .dockerignore as editors save them."""
 
-from __future__ import annotations
-
 import pytest
 
 pytestmark = pytest.mark.long

@@ -1,7 +1,5 @@
 """Ordinary Dockerfiles on the built-in images: every folder is writable, and pip works as in the original."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """`docker tag`, `rmi`, `save`, `load`, `export`, `import`, `commit`, `history` and `prune`."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Reading Dockerfiles and the names of images."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

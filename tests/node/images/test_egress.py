@@ -1,7 +1,5 @@
 """Containers reach the internet, and not the machine on which they run."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A cluster needs nothing from the user's cache, also if an earlier release has put its layers there."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """`play` and `try` take images from the user's engine. A Shoal host stands in for that engine."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Pulls and pushes with registries, indexes and layers that are unusual, but valid."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -1,7 +1,5 @@
 """examples/project, without a changed line: a web application, PostgreSQL, Redis and nginx."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

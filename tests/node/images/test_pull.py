@@ -1,7 +1,5 @@
 """`docker pull`, `login` and `push`, with a real registry."""
 
-from __future__ import annotations
-
 import json
 import tarfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The registry client against servers that behave as real ones do, with short timeouts."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import email.utils

@@ -1,7 +1,5 @@
 """What the client for registries and downloads sends."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

@@ -1,7 +1,5 @@
 """The node's own place in the ingress network: shown, first in its networks, and the same in every life."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Configuration networks: `--config-only` and `--config-from`, on a whole node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

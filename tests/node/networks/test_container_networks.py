@@ -1,7 +1,5 @@
 """Containers in several networks: interfaces, gateways, and networks that come and go while they run."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

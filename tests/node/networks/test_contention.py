@@ -1,7 +1,5 @@
 """No request starves: not among many at one moment, and not on a host that is far from the store."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """What clients see behind docker-proxy, and on the ways around it."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

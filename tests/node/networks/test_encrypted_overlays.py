@@ -1,7 +1,5 @@
 """Encrypted overlays on virtual time: what the wire carries, the key ring, faults, and older releases."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Short UDP flows cannot fill a host's gateway. An echo in memory stands in for the internet."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from types import SimpleNamespace

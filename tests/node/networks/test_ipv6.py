@@ -1,7 +1,5 @@
 """Networks with IPv6 on virtual time: addresses, names, routes, the firewall and published ports."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

@@ -1,7 +1,5 @@
 """ipvlan networks between whole nodes: who reaches whom in each mode, with one MAC address for all."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """macvlan networks between whole nodes: who is on the LAN with whom, and who never hears whom."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.datapath.drops import DropReason

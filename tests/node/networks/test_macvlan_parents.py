@@ -1,7 +1,5 @@
 """What macvlan containers hang from: the host's own interfaces, VLANs of them, dummies."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The name server at 127.0.0.11 as programs meet it: over UDP and TCP, and in front of other servers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from ipaddress import IPv4Address, IPv4Network

@@ -4,8 +4,6 @@ What is refused, and in which words, is what engine 28 says; tests/tools/differe
 one.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Networks and addresses of whole nodes, in a simulated world."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Published ports and masquerading between whole nodes: who reaches whom, and whom they see."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Sequence

@@ -1,7 +1,5 @@
 """Many endpoints at one moment: none waits for the others, wherever they are made."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A host that has restarted is reachable at once, although the others keep their neighbour tables."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.network import lan_address6

@@ -1,7 +1,5 @@
 """Filters, prune and events of networks on a whole node, in the engine's shapes and order."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """What a node knows of services, from records alone: names, addresses and back ends."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The swarm's rules for networks, and swarm networks of local drivers, through the Engine API."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What `docker network create` is refused for before anything that exists is looked at."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

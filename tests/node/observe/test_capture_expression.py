@@ -1,7 +1,5 @@
 """Filters of captures mean what they mean to tcpdump (pcap-filter(7))."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

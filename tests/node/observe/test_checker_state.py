@@ -1,7 +1,5 @@
 """Checker state of a node: what it holds, and that it survives the way over gRPC."""
 
-from __future__ import annotations
-
 from shoal.node.edge.grpc.messages import checker_state_to_protobuf, parse_checker_state
 from shoal.node.model.container import ContainerSpec
 from shoal.node.state import keys

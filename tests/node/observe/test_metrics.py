@@ -1,7 +1,5 @@
 """What a node shows of itself, and what two snapshots in a row tell."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.edge.clock import SystemClock

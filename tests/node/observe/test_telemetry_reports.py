@@ -1,7 +1,5 @@
 """What a node publishes is decided without a broker: topics, payloads, and when there is something new."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

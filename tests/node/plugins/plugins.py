@@ -1,7 +1,5 @@
 """What the tests of plugins share: the example plugin in memory, honest or not, and all that could leak."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

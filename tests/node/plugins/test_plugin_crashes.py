@@ -1,7 +1,5 @@
 """A node dies while it deals with a plugin, or does not hear what became of it: nothing leaks then either."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """Plugins that fail in each of their calls, in each way: told, undone, and nothing leaks."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

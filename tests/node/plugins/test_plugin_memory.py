@@ -1,7 +1,5 @@
 """What a node remembers of plugins, of their peers and of what it owes them, and for how long."""
 
-from __future__ import annotations
-
 import gc
 
 import pytest

@@ -1,7 +1,5 @@
 """What plugins are told of endpoints and of containers, in the engine's own names."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.errors import Failed

@@ -1,7 +1,5 @@
 """Networks and addresses of plugins, in a simulated world: the example plugin itself, in memory."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What tests of network programs do to containers: take their sockets, read their logs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """conntrack: a host's conversations, and a steady one that outlives its container."""
 
-from __future__ import annotations
-
 import re
 
 from shoal.node.chaos.impairments.partition import Partition

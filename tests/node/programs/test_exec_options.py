@@ -1,7 +1,5 @@
 """Stubs honour the options of `docker exec` and `docker run`, or Shoal says that they do not."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.container import ContainerSpec, ExecSpec

@@ -1,7 +1,5 @@
 """Simulated programs on a network with IPv6, and faults on their packets."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Thousands of connections between two simulated containers, and nothing left of them."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

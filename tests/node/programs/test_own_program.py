@@ -1,7 +1,5 @@
 """The program that docs/reference/experiments/simulation.md shows is one: the very text, run."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

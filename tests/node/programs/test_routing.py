@@ -1,7 +1,5 @@
 """Stub containers change their routes and forward packets. The errors are those of BusyBox on Linux."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.errors import Failed

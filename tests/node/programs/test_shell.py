@@ -1,7 +1,5 @@
 """The small shell as a student uses it: what it runs, what it says, what it refuses."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import resource

@@ -1,7 +1,5 @@
 """The small programs: what they print, what they refuse."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 

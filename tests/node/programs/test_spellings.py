@@ -1,7 +1,5 @@
 """The usual spellings of commands do what they do in BusyBox 1.35. Only what a stub lacks is a gap."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.node.programs.test_routing import shell

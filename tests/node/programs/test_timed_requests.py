@@ -1,7 +1,5 @@
 """A node sends requests from a container itself, and times only them."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The small web server and wget: what clients hear, what the server logs, what it puts up with."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """Which ports of the real machine a host offers to the fast path."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.simulator import loop

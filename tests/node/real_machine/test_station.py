@@ -1,7 +1,5 @@
 """The real machine is a client on the hosts' LAN. Here its stack is emulated, so time can be virtual."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

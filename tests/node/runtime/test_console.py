@@ -1,7 +1,5 @@
 """The console cuts output into the lines of a log, and gives all of it to taps."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import tracemalloc

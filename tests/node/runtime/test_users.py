@@ -1,7 +1,5 @@
 """Who a program runs as, whatever programs of the container have made of /etc/passwd."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.runtime.users import User, resolve_user

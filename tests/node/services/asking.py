@@ -1,7 +1,5 @@
 """Requests about services to a node of a simulated world, as the docker command sends them."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from urllib.parse import quote

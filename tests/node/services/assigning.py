@@ -1,7 +1,5 @@
 """A swarm whose tasks only the test writes, as the leader would: for tests of what a node does with them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A swarm for tests of decisions: only records and a clock. Nodes write what real ones would write."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable

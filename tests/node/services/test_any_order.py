@@ -1,7 +1,5 @@
 """Whatever users do, and whatever becomes of nodes and tasks: in the end everything runs as it should."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

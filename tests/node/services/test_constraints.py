@@ -1,7 +1,5 @@
 """Placement constraints, as users write them."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.member import NodeRecord

@@ -1,7 +1,5 @@
 """A host's CPUs, memory and generic resources: from its settings to the tasks that reserve them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The managers choose a leader, and services go on when it is lost."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """What becomes of tasks whose node is drained, dies, comes back or is removed."""
 
-from __future__ import annotations
-
 from shoal.node.model.service import TaskRecord
 from tests.node.services.orchestra import Orchestra
 

@@ -1,7 +1,5 @@
 """`docker events` on a manager: what happens to services, nodes, secrets and networks of the swarm."""
 
-from __future__ import annotations
-
 from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, update
 from tests.shoal.simulator.play import overlay, play, settle

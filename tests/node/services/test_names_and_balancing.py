@@ -1,7 +1,5 @@
 """Containers reach a service by its name, and the hosts' clients by its published port."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Global services and jobs."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.service_spec import (

@@ -1,7 +1,5 @@
 """Services and tasks in JSON: the same answers to the same wishes as a real engine (28.5.2) gave."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

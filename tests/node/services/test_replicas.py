@@ -1,7 +1,5 @@
 """Which tasks a replicated service has, and what becomes of those that end."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.kvstore.store import Put

@@ -1,7 +1,5 @@
 """When a whole cluster resumes, each replica returns to its node, in whichever order the nodes start."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Which node a task gets, and what it says when there is none."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.service import TaskRecord

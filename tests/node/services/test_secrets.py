@@ -1,7 +1,5 @@
 """Secrets and configs: from `docker secret create` to the file in the container, and who can read them."""
 
-from __future__ import annotations
-
 import random
 from base64 import b64encode
 from typing import Any

@@ -1,7 +1,5 @@
 """`docker service logs`: the lines of all tasks, on whichever node, and who said them."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`docker service`: created, found, changed and removed."""
 
-from __future__ import annotations
-
 from shoal.node.services.virtual_addresses import NETWORKS_MAX
 from shoal.node.state import keys
 from shoal.simulator.world import World

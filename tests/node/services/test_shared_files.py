@@ -1,7 +1,5 @@
 """`docker secret` and `docker config`: created once, and kept while a service has them."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The logs of tasks, read by a manager from the node that runs them."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 

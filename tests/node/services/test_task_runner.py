@@ -1,7 +1,5 @@
 """What a node does for the tasks that the leader gives it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Go's templates in services, configs and secrets. The expected texts are those of Go and of swarmkit."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 import pytest

@@ -1,7 +1,5 @@
 """How the tasks of a service are replaced when it wants other ones."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Specs that are wrong in themselves: the engine's words for the first mistake."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The file through which the nodes of one machine share the queues of their links."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.edge.link_queues import FILE_NAME, open_link_queues

@@ -1,7 +1,5 @@
 """Links between sites, as the containers and hosts of a simulated cluster feel them."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import statistics

@@ -1,7 +1,5 @@
 """Stacks on one wire: what one sends, all others get, in order, and everything can be looked at."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from dataclasses import dataclass, field

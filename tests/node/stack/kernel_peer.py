@@ -3,8 +3,6 @@
 kernel sockets -- kernel's IP stack, 10.99.0.1 -- tap0 ==== our sandbox, 10.99.0.2
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

@@ -1,7 +1,5 @@
 """Asking for hardware addresses, and being asked."""
 
-from __future__ import annotations
-
 import pytest
 from scapy.layers.l2 import ARP, Ether
 

@@ -3,8 +3,6 @@
 client 10.0.1.3   balancer 10.0.1.4 (and the service's 10.0.1.100)   tasks 10.0.1.5, 10.0.1.6, ...
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import random

@@ -1,7 +1,5 @@
 """A balancer with busy clients, which reuse their ports and fill its table."""
 
-from __future__ import annotations
-
 import pytest
 from scapy.layers.inet import TCP, UDP
 

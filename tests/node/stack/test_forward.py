@@ -3,8 +3,6 @@
 a 10.0.1.3 ---- 10.0.1.1 router 10.0.2.1 ---- 10.0.2.3 b
 """
 
-from __future__ import annotations
-
 import pytest
 from scapy.layers.inet import ICMP, IP
 from scapy.layers.l2 import ARP, Ether

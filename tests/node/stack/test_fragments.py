@@ -1,7 +1,5 @@
 """Cutting up and putting together, in any order and against any lie."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """IPv6 takes the path of IPv4 through a stack: neighbours, routes, sockets, forwarding and NAT."""
 
-from __future__ import annotations
-
 import errno
 import random
 

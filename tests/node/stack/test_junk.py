@@ -1,7 +1,5 @@
 """Whatever arrives, a stack neither raises nor loses count."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.inet import ICMP, IP, TCP, UDP

@@ -1,7 +1,5 @@
 """The Linux kernel as the other end: it knows nothing of us and is never wrong in the same way."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """TCP with the Linux kernel as the other end, through a TAP device."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -1,7 +1,5 @@
 """How far a path carries, and how often errors may be sent."""
 
-from __future__ import annotations
-
 from shoal.node.stack.output import DESTINATIONS_MAX, MTU_MIN_BYTES, PathMtuCache
 from shoal.node.stack.rate_limit import BURST, IcmpRateLimiter
 

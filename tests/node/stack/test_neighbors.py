@@ -1,7 +1,5 @@
 """The states of a neighbour as time passes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

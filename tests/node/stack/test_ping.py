@@ -1,7 +1,5 @@
 """Echo requests and their replies, between stacks and within one."""
 
-from __future__ import annotations
-
 import errno
 
 import pytest

@@ -1,7 +1,5 @@
 """Which way a packet goes."""
 
-from __future__ import annotations
-
 import errno
 import ipaddress
 

@@ -1,7 +1,5 @@
 """Sandboxes on a real switchboard, as programs see them: sockets that wait, on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import random

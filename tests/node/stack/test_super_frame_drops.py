@@ -1,7 +1,5 @@
 """A super-frame that a stack drops counts as its segments."""
 
-from __future__ import annotations
-
 import errno
 
 from shoal.node.datapath.counters import Counters

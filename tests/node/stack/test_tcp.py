@@ -1,7 +1,5 @@
 """TCP between two stacks on a link whose every frame can be lost, delayed or doubled, on virtual time."""
 
-from __future__ import annotations
-
 import errno
 import heapq
 import random

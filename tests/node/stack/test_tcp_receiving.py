@@ -1,7 +1,5 @@
 """The receiving half by itself: pieces that overlap in every way."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """The sending half by itself: what it sends when, and how much it dares."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.stack.tcp.congestion import NewReno, RtoEstimator

@@ -1,7 +1,5 @@
 """The TCP of a live host sends and receives super-frames, also on a link that loses single segments."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 

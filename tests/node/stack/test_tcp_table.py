@@ -1,7 +1,5 @@
 """Which port a new connection gets."""
 
-from __future__ import annotations
-
 import random
 
 from shoal.node.stack.tcp.table import TcpSocketTable

@@ -1,7 +1,5 @@
 """Whole conversations, good and bad, as tshark sees them: it knows every segment and complains of none."""
 
-from __future__ import annotations
-
 import random
 import struct
 import subprocess

@@ -1,7 +1,5 @@
 """Translated packets keep right checksums, broken ones stay broken, and the table has its bounds."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

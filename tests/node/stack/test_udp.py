@@ -1,7 +1,5 @@
 """Datagrams between stacks, and what comes back when nobody is there."""
 
-from __future__ import annotations
-
 import errno
 
 import pytest

@@ -1,7 +1,5 @@
 """Who may take which UDP port, and whom a datagram is for."""
 
-from __future__ import annotations
-
 import errno
 import random
 

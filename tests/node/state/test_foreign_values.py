@@ -1,7 +1,5 @@
 """Values in a store that another version wrote, or a person: no node falls over them or writes over them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Which subnets and addresses are given out, and which are refused."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Services and tasks in the store: their specs keep the exact form of the Engine API."""
 
-from __future__ import annotations
-
 import json
 
 import msgspec

@@ -1,7 +1,5 @@
 """What a change says when the store does not answer as it should: never more than is known."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable

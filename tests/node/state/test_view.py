@@ -1,7 +1,5 @@
 """What a view makes of values that nobody here has written, or that another version has."""
 
-from __future__ import annotations
-
 import json
 
 import msgspec

@@ -1,7 +1,5 @@
 """A host never denies an object that the swarm has confirmed: it waits for the store, or says why not."""
 
-from __future__ import annotations
-
 from urllib.parse import quote
 
 import pytest

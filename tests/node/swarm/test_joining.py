@@ -1,7 +1,5 @@
 """Tokens for joining in a simulated swarm: what they open, and for how long."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes that managers remove from the swarm, promote and demote, in a simulated world."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.kvstore.store import Delete, Transaction

@@ -1,7 +1,5 @@
 """Nodes that are lost, frozen, cut off or started again, in a simulated world."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A write needs a majority of the managers that is alive now (moby: TestAPISwarmRaftQuorum)."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.impairments.partition import Partition

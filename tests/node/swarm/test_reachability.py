@@ -1,7 +1,5 @@
 """A host stops using the peers that it cannot reach, and only those."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """Our codecs against scapy's, both ways: what one builds, the other reads alike."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.inet import ICMP, IP, TCP, UDP

@@ -1,7 +1,5 @@
 """ESP packets: the bytes of real engines, and input that is no such packet."""
 
-from __future__ import annotations
-
 import os
 import random
 import time

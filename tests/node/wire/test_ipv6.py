@@ -1,7 +1,5 @@
 """IPv6, ICMPv6 and neighbour discovery have the bytes that scapy gives them."""
 
-from __future__ import annotations
-
 import pytest
 from scapy.layers import inet6
 from scapy.layers.inet import TCP, UDP

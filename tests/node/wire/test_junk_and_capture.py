@@ -1,7 +1,5 @@
 """Anything may arrive: parsers read it or raise Malformed; and a real swarm's frames read as they stand."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

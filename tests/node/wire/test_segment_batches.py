@@ -1,7 +1,5 @@
 """Cutting and joining many segments at once changes no byte on the wire."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A super-frame is cut into exactly the frames of a wire, and a false one is refused."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 

@@ -1,7 +1,5 @@
 """No front end lets a user's program take a package of Shoal's environment without a word."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

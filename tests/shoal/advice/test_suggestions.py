@@ -1,7 +1,5 @@
 """What Shoal suggests works as typed, and means the cluster that is spoken of."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`shoal doctor` tries what this machine can do."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Every --help can be read on a terminal of 80 columns, and so can `make help`."""
 
-from __future__ import annotations
-
 import pkgutil
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """The commands read and print addresses with colons."""
 
-from __future__ import annotations
-
 import click
 import pytest
 

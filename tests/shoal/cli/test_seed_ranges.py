@@ -1,7 +1,5 @@
 """--seeds takes a count or ranges, in every command that has it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from unittest import mock

@@ -1,7 +1,5 @@
 """`shoal status` on a terminal of 80 columns."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from rich.console import Console

@@ -1,7 +1,5 @@
 """Nothing that `shoal` prints can steer the terminal that it is printed on, but for its own colours."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

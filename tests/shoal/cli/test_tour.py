@@ -1,7 +1,5 @@
 """The guide of `shoal demo` on a terminal of 80 columns."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

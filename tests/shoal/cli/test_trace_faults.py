@@ -1,7 +1,5 @@
 """A trace blames a fault only for what has happened to its own packets."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 from shoal.cli.packet_trace import ClusterCapture, PacketHopCollector, path_of_probe

@@ -1,7 +1,5 @@
 """Every cluster has a block of addresses of its own, whoever else starts one in the same moment."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor

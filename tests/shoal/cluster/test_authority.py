@@ -1,7 +1,5 @@
 """The authority in a directory: nothing is written over, nothing is readable for others."""
 
-from __future__ import annotations
-
 import stat
 import time
 from pathlib import Path

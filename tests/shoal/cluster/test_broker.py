@@ -1,7 +1,5 @@
 """The broker that a cluster brings along, as somebody else's MQTT client finds it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A Compose that is missing, old or broken is refused in a sentence, before a cluster starts."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Shoal finds the files of a project as Docker Compose does, which is the reference here."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

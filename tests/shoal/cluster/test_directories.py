@@ -1,7 +1,5 @@
 """A new cluster goes to a folder that lasts, and older clusters are found where they are."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

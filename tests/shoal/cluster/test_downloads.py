@@ -1,7 +1,5 @@
 """A missing etcd or Compose comes from the distribution: the real apt, with an archive in a folder."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Which etcd a cluster runs."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

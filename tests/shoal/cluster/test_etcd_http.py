@@ -1,7 +1,5 @@
 """What etcd answers over plain HTTP, which every page in a browser of this machine can send."""
 
-from __future__ import annotations
-
 import urllib.error
 import urllib.request
 from email.message import Message

@@ -1,7 +1,5 @@
 """What a play did to nodes of a live cluster is undone, however it was interrupted."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

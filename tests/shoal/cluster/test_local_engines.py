@@ -1,7 +1,5 @@
 """Which engine is asked for an image, and which images a build needs. Scripts imitate the engines."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """Logs that programs inherit, however much they write."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The advice for a missing program fits the distribution."""
 
-from __future__ import annotations
-
 import platform
 import re
 from pathlib import Path

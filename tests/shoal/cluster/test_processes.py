@@ -1,7 +1,5 @@
 """Processes are known by more than a number."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Connecting to a store in which something else lies than a swarm of this release."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What a node reports of its own trouble reaches the verdict, and stops a Compose project."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from unittest.mock import AsyncMock, MagicMock

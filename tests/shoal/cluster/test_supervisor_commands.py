@@ -1,7 +1,5 @@
 """Whatever is sent to a supervisor is answered, or ignored; it goes on."""
 
-from __future__ import annotations
-
 import json
 import selectors
 import socket

@@ -1,7 +1,5 @@
 """A real Dask cluster on loopback, with the certificate of docs/reference/experiments/search.md."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Makes the submissions of a class, and grades them with the real command."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

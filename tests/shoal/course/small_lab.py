@@ -1,7 +1,5 @@
 """A lab that is graded in a moment: a program answers a ping, and the student writes down her subnet."""
 
-from __future__ import annotations
-
 import csv
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The setup.sh of an autograder, with mocks for the commands that would download or change the machine."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

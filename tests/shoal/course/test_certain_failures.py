@@ -1,7 +1,5 @@
 """A gap in the grader hides no failure that it cannot have caused, and takes no point that was earned."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

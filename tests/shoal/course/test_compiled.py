@@ -1,7 +1,5 @@
 """Answers in Go, Java and Rust: their grades, and whose fault a failed build is."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

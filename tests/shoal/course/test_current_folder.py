@@ -1,7 +1,5 @@
 """Shoal's own processes run no file of the folder in which a command is typed."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`shoal grade`: points, reasons, formats, and a grader that is killed."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """A hostile submission ends in time, harms no other grade, and is named in its own."""
 
-from __future__ import annotations
-
 import json
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each lab gives its solution all points, and names each planted mistake. Its text can be typed."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

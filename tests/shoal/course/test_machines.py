@@ -1,7 +1,5 @@
 """`--on` spreads submissions and seeds over a Dask cluster."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Labs 19 and 20: their grades, each line of their solutions, and what their captures show."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

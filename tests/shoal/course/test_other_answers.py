@@ -1,7 +1,5 @@
 """Right answers that differ from a lab's solution keep all points."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.course.grading import GradingJob, grade

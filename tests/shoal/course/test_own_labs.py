@@ -1,7 +1,5 @@
 """A teacher's own lab judges as its file says."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import xml.etree.ElementTree as ElementTree

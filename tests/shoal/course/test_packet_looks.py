@@ -1,7 +1,5 @@
 """A failed check of a network lab has a command that shows the packet, also on a cluster with a name."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Full points mean a right program, and a right program in another style gets full points."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """An answer that the simulation cannot judge is graded with real programs, or is marked for review."""
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import json

@@ -1,7 +1,5 @@
 """`shoal lab replay` shrinks a failed run, and shows its cause in the terminal and on the page."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Exports of learning platforms are understood, and no archive leads anywhere."""
 
-from __future__ import annotations
-
 import doctest
 import io
 import tarfile

@@ -1,7 +1,5 @@
 """What the tests of the guest kernel share: the kernel, compiled programs, and a terminal."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """A branch of a snapshot is the run from boot, and its holder ends with Shoal."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Pulled and built images reach the guest whole, here and on other machines."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """A replay names what has changed, and the calendar fits a project's certificates. No kernel is needed."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

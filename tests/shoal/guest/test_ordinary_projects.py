@@ -1,7 +1,5 @@
 """What passes live does not fail because of the guest, and a failure replays for another user."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

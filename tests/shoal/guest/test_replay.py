@@ -3,8 +3,6 @@
 SHOAL_GUEST_RUNS=10 plays a seed ten times.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A guest has limits, sees only what it was given, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The cache of snapshots keeps its bound. Its guests are fakes here."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from types import SimpleNamespace
 

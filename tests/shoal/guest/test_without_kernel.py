@@ -1,7 +1,5 @@
 """What can be tested before a kernel is built: the choice of the engine, archives, and each remedy."""
 
-from __future__ import annotations
-
 import io
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Makes long histories: clients of one right server, some of whose answers never come."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections import deque

@@ -1,7 +1,5 @@
 """Each model fails a short wrong history with the right finding, and passes its right twin."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Each kind of mistake has its own words, with times and names."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What clients record, and what they print."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """A limit of a search may cost time or detail, but it never changes a verdict."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import pytest

@@ -1,7 +1,5 @@
 """What a user hears about the answers of a program."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.judge import Decision, History, Operation, Outcome, Register, linearizable

@@ -1,7 +1,5 @@
 """The checkers of sets, counters and queues: against the general search, and on long histories."""
 
-from __future__ import annotations
-
 import json
 import math
 import tracemalloc

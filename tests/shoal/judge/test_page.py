@@ -1,7 +1,5 @@
 """The examples of docs/reference/experiments/histories.md do what the page says."""
 
-from __future__ import annotations
-
 import doctest
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a user hears about what containers print."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.judge import at_least, at_most, never

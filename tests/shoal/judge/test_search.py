@@ -1,7 +1,5 @@
 """The search against a naive one that tries every order."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable
 from itertools import permutations

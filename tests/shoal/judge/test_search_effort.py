@@ -1,7 +1,5 @@
 """Keys take turns in the search, and its work is counted in calls to the model."""
 
-from __future__ import annotations
-
 import dataclasses
 import random
 import tracemalloc

@@ -1,7 +1,5 @@
 """The search for one order of all transactions, which decides where the reads show no order."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What a user hears about transactions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -5,8 +5,6 @@ make a jail, it runs nothing, says why, and ends with NO_JAIL. DESCRIPTION is JS
 if it is to give up root first; disk_bytes, if the root folder has a limited size.
 """
 
-from __future__ import annotations
-
 import json
 import mmap  # noqa: F401 - an ordinary user may be unable to import it later
 import os

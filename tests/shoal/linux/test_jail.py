@@ -1,7 +1,5 @@
 """A program in a jail lives in its container, and cannot harm or see anything else."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

@@ -1,7 +1,5 @@
 """The cache follows XDG_CACHE_HOME."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

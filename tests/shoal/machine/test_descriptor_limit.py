@@ -1,7 +1,5 @@
 """Shoal raises its own soft limit of open files, which is 1,024 on most machines."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

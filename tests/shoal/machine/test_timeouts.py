@@ -1,7 +1,5 @@
 """Timeouts count only the time in which Shoal could work."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys

@@ -1,7 +1,5 @@
 """Plays the programs of this folder in short runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

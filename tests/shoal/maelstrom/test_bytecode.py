@@ -1,7 +1,5 @@
 """A Python program is compiled once for all its nodes, and behaves as if each had compiled it."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The carrier beside a program brings messages of any length to other containers."""
 
-from __future__ import annotations
-
 import queue
 
 from shoal.maelstrom.containers.carrier import DATAGRAM_BYTES_MAX, SidecarTransport

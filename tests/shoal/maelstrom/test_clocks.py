@@ -1,7 +1,5 @@
 """On virtual time, a seed gives the same run each time. In real time, any program runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

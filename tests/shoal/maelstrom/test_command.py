@@ -1,7 +1,5 @@
 """`shoal maelstrom test` takes the options of Maelstrom, and says how to play a run again."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The diagram counts only true retries, and names the sender of a message to several nodes."""
 
-from __future__ import annotations
-
 import re
 
 from shoal.judge.verdict import Verdict

@@ -1,7 +1,5 @@
 """A failed run explains itself: it is shrunk, drawn, and kept for `shoal judge`."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

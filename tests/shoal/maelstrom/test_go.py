@@ -1,7 +1,5 @@
 """Go programs run on virtual time, also while they hold locks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

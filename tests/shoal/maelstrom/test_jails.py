@@ -1,7 +1,5 @@
 """With --jail, a program of any language reaches neither the machine nor the other nodes."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import socket

@@ -1,7 +1,5 @@
 """JavaScript, Go, Java and Rust with their starters: seeds, clocks, steps, and what runs in real time."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

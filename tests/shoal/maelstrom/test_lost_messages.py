@@ -1,7 +1,5 @@
 """The diagram calls a message lost if a fault has dropped it, however close to the end of the run."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A Node.js that cannot run programs is the machine's fault, and one that can runs them on virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.maelstrom.programs.choose import choose

@@ -1,7 +1,5 @@
 """Services, topologies, sums and the network, each by itself."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A workload passes only what it has checked."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

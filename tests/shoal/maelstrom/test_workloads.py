@@ -1,7 +1,5 @@
 """Right programs pass under faults, and wrong ones are told apart, each with its reason."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.shoal.maelstrom.runs import run

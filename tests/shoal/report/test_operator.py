@@ -1,7 +1,5 @@
 """The sentences for an operator say what has happened, what a pass has covered, and which setting helps."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

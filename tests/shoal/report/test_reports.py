@@ -1,7 +1,5 @@
 """The page, the plot and the XML that runs are reported in."""
 
-from __future__ import annotations
-
 import json
 import re
 import xml.etree.ElementTree as ElementTree

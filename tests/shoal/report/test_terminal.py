@@ -1,7 +1,5 @@
 """The terminal states each finding once, with the logs from the time of the fault, and the verdict last."""
 
-from __future__ import annotations
-
 from click.testing import CliRunner
 
 from shoal.cli.commands import sim

@@ -1,7 +1,5 @@
 """Faults at random times, and single containers that end and return."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.judge import Finding

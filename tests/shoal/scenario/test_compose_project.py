@@ -1,7 +1,5 @@
 """How a Compose project is spread over hosts."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The key `data`, `failing` disks, and the refusals of both."""
 
-from __future__ import annotations
-
 import pytest
 
 import shoal

@@ -1,7 +1,5 @@
 """A scenario's <secret:NAME> gets its value from .env, also without a Compose project."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Every example is played, and what it says is so: at its nominal times."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 

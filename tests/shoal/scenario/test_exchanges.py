@@ -1,7 +1,5 @@
 """What nodes asked and were told, in words, and which of it is kept for a failure."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.kvstore.store import (

@@ -54,7 +54,7 @@ def as_script(text):
             perform(swarm, text)
     except shoal.Undecided:
         return "undecided"
-    except (AssertionError, shoal.Refused):
+    except AssertionError, shoal.Refused:
         return "failed"
     return "passed"
 

@@ -1,7 +1,5 @@
 """A run says what each fault has touched, and does not pass on a fault that touched nothing."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

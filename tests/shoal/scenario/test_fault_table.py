@@ -1,7 +1,5 @@
 """The commands and descriptions of faults follow from the rows of fault_steps.py."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.faults import Fault

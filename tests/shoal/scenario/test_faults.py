@@ -1,7 +1,5 @@
 """Fault steps as injections, and when what they broke is over."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.faults import Direction

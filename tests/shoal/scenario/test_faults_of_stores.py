@@ -1,7 +1,5 @@
 """The common recipe cuts members off from their coordinators, hits those too, and replaces containers."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.scenario.compose.project import DeployableComposeProject

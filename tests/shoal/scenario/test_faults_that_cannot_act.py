@@ -1,7 +1,5 @@
 """A fault that can act in no world is refused when the file is loaded."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.cluster.testbed.play import play as play_live

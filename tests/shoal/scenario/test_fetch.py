@@ -1,7 +1,5 @@
 """HTTP requests with a method, a body and a status; the limits and the figures of traffic."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenarios with IPv6 networks, and the invariants that watch them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from shoal.node.model.address import parse_ip

@@ -1,7 +1,5 @@
 """Scenarios with ipvlan networks: a shared MAC address breaks no invariant, a shared IP address does."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Rules about what containers print, and the story of a failure: messages between containers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenario files: what is right is read, what is wrong is reported with its line and column."""
 
-from __future__ import annotations
-
 import json
 import re
 import resource

@@ -1,7 +1,5 @@
 """A loss that its bursts cannot reach is refused, with the limit and a burst that works."""
 
-from __future__ import annotations
-
 import pytest
 
 import shoal

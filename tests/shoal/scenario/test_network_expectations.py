@@ -1,7 +1,5 @@
 """Expectations and invariants about the network hold exactly when the network is as they say."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.errors import InvalidParameter

@@ -1,7 +1,5 @@
 """Scenarios with programs of the user: what a file may say, and what the engine is asked."""
 
-from __future__ import annotations
-
 import platform
 import sys
 from pathlib import Path

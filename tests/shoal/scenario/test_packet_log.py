@@ -1,7 +1,5 @@
 """The packets of a failure say what is missing, and call no packet lost whose arrival may be missing."""
 
-from __future__ import annotations
-
 from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.wire import ethernet, ipv4, tcp
 from shoal.scenario.worlds.packets import FRAME_BYTES, GAP, LOST, NOT_SHOWN, PacketLog

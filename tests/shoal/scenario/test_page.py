@@ -1,7 +1,5 @@
 """Every piece of YAML in docs/reference/experiments/scenarios.md can stand in a scenario file."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a result says about the services of a project, and about their answers."""
 
-from __future__ import annotations
-
 from shoal.report.summary import describe_service_outages, summarize_request_outcomes
 from shoal.scenario.compose.outages import NO_HOST, parse_container_state, with_updated_state_and_outages
 from shoal.scenario.results.result import Sample, ServiceResult

@@ -1,7 +1,5 @@
 """What the result of a run accepts, which fault it blames, and whether it is a replay."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The runner: what is met, what is missed, what is broken, and what is recorded of it."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.scenario.files.load import parse

@@ -1,7 +1,5 @@
 """Scenarios create, change and remove services, change nodes, and count the requests that are lost."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.scenario.files.load import ScenarioError, parse

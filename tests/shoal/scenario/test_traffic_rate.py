@@ -1,7 +1,5 @@
 """Traffic is timed without the start of a process, and keeps to its rate or says that it has not."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What scripts and tests can do with a container: Container and the logs of a Swarm, in a simulated world."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`import shoal`: what scripts and tests of others rely on. The examples in its docstrings run here, too."""
 
-from __future__ import annotations
-
 import asyncio
 import doctest
 from pathlib import Path

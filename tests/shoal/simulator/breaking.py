@@ -1,7 +1,5 @@
 """What tests of faults do again and again: break, mend, and see what still works."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """What tests of simulated worlds do again and again: run a scenario, run containers, look."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
@@ -137,7 +135,7 @@ async def reaches(world: World, node: str, name: str, target: str) -> bool:
         socket.send(target, 1, b"probe")
         async with asyncio.timeout(1.0):
             return hasattr(await socket.receive(), "ttl")
-    except (TimeoutError, OSError):
+    except TimeoutError, OSError:
         return False
     finally:
         socket.close()

@@ -1,7 +1,5 @@
 """All that a node keeps of addresses, ports, endpoints and sandboxes, for comparing before and after."""
 
-from __future__ import annotations
-
 from shoal.node.agent import Agent
 
 Tables = dict[str, object]

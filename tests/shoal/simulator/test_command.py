@@ -1,7 +1,5 @@
 """shoal sim and shoal scenario, as a user types them."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

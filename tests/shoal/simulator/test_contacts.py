@@ -1,7 +1,5 @@
 """Who has talked, or has tried to talk, to whom in a simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

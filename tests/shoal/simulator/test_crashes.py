@@ -1,7 +1,5 @@
 """A crash in any task or callback of a node fails the run."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

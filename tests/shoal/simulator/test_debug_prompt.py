@@ -1,7 +1,5 @@
 """`shoal sim --debug`, as a person types at a terminal."""
 
-from __future__ import annotations
-
 import os
 import pty
 import select

@@ -1,7 +1,5 @@
 """The same file and seed give the same story, to the last byte, whatever the process."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

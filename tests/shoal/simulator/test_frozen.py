@@ -1,7 +1,5 @@
 """A simulated node is frozen as SIGSTOP freezes a process, whatever it is doing."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.interfaces import Channel, NodeUnreachable

@@ -1,7 +1,5 @@
 """The services of a simulated cluster read virtual time, but sleep on the real event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

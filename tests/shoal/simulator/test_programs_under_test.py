@@ -1,7 +1,5 @@
 """Well-known libraries do nothing new in three seeds; planted bugs are found, and replayed byte for byte."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The files of a removed container take no part in a later power failure."""
 
-from __future__ import annotations
-
 import random
 
 from shoal.node.programs.files import InMemoryFileSystem

@@ -1,7 +1,5 @@
 """Many seeds are played at a time, and their outcomes come in order."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

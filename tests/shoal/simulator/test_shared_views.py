@@ -1,7 +1,5 @@
 """Nodes that know the same share a view. A node that knows less does not see the rest."""
 
-from __future__ import annotations
-
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import KeyChangeEvent, KeyValue, WatchEventBatch
 from shoal.node.state import keys

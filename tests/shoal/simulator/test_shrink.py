@@ -1,7 +1,5 @@
 """What fails is made smaller, and fails as before."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.scenario.files.load import parse

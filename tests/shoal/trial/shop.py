@@ -100,7 +100,7 @@ async def check_shop(connect):
     for test in (front_page, nobody_pays_twice, an_order_is_shipped):
         try:
             await test()
-        except (AssertionError, OSError):
+        except AssertionError, OSError:
             failures.append(test.__name__)
     assert not failures, failures
 

@@ -65,7 +65,7 @@ class Service:
 class UsersMachine:
     """Stands in for LocalCommands. The tests call the published port from outside the containers."""
 
-    project: "SimulatedProject"
+    project: SimulatedProject
     connect: Callable
     has_view: bool
     pause: PauseSwitch = field(default_factory=PauseSwitch)

@@ -52,7 +52,7 @@ class Suite:
                 await asyncio.sleep(0.01)
             test["body_began"] = now()
             await self.tests[name](connect)
-        except (AssertionError, OSError):
+        except AssertionError, OSError:
             failures.append(name)
         ends = dict.fromkeys(("body_began", "body_ended", "ended"), now())
         return ends | test | {"has_passed": name not in failures}

@@ -1,7 +1,5 @@
 """A page in a real Chromium, which must make no error and no request to another origin."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

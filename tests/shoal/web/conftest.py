@@ -1,7 +1,5 @@
 """A cluster for the tests of the page."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator

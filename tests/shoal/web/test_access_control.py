@@ -1,7 +1,5 @@
 """Other users of the machine, and other pages in the browser, get nothing."""
 
-from __future__ import annotations
-
 import json
 
 import aiohttp

@@ -1,7 +1,5 @@
 """The pages answer the user's question: what broke, where, and how badly."""
 
-from __future__ import annotations
-
 import random
 import re
 

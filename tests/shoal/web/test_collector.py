@@ -1,7 +1,5 @@
 """The collector shows a cluster whole, in whatever order its nodes answer."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import Counter

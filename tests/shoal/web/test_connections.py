@@ -1,7 +1,5 @@
 """The page lists connections by name and fate, and steps through each as one story."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

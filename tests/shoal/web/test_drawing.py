@@ -1,7 +1,5 @@
 """The drawing tells the truth, stands still, and fits on a projector."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

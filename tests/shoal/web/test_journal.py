@@ -1,7 +1,5 @@
 """An hour does not make the journal larger, in the server or in the page."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

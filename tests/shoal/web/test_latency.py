@@ -1,7 +1,5 @@
 """A few outliers do not flatten the plot of durations, and it tells clients apart."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

@@ -1,7 +1,5 @@
 """A person uses the page of a real cluster."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

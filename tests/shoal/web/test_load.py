@@ -1,7 +1,5 @@
 """The samples of the plots do not depend on when the nodes are polled, and omit what was not measured."""
 
-from __future__ import annotations
-
 from shoal.node.model.flows import FlowCounts, FlowTotal, FlowTotals
 from shoal.web.journal import SAMPLES_MAX, ClusterEventJournal
 from shoal.web.load import LoadRecorder, Sampling

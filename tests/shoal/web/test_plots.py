@@ -1,7 +1,5 @@
 """The plots of a live cluster show what programs measure, and leave their traffic on the fast path."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """SHOAL_WEB_PORTS names the ports that pages may take."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

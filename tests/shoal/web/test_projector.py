@@ -1,7 +1,5 @@
 """At 1280 by 720, generated swarms with faults are all in sight, and no text is covered or clipped."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from pathlib import Path

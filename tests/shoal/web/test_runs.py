@@ -1,7 +1,5 @@
 """The page plays a run that is over: from one file, or with forks from a server."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

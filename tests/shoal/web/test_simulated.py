@@ -1,7 +1,5 @@
 """In a simulated cluster, the durations of the page are virtual time."""
 
-from __future__ import annotations
-
 import pytest
 from playwright.sync_api import expect
 

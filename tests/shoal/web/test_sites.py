@@ -1,7 +1,5 @@
 """A report draws the sites and their links, and tells what a cut has cost."""
 
-from __future__ import annotations
-
 import re
 from contextlib import AbstractContextManager
 from pathlib import Path

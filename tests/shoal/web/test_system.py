@@ -1,7 +1,5 @@
 """A report begins with the user's system: its verdict, operations, roles and faults."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

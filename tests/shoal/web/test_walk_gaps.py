@@ -1,7 +1,5 @@
 """A report calls no packet lost whose arrival a busy node may have left out."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

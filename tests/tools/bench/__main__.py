@@ -4,8 +4,6 @@ A module bench_NAME.py has sections, a section has benchmarks, and those have ro
 The exit code is 1 if a row has missed its target or was not measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """The CPU time of a search in the guest kernel, on the three etcd members of etcd/."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Two crash points are distinct if they differ in the kind of call, in the file pa
 after the call.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Redis on a watched data folder, compared with the same on a plain volume. It needs /dev/fuse."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial

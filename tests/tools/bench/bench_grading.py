@@ -1,7 +1,5 @@
 """`shoal grade` against the release. Both grade the release's labs, so that their work is the same."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Iterator

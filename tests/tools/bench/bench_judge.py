@@ -1,7 +1,5 @@
 """The judge against Porcupine, on the histories of Porcupine's own tests. PORCUPINE names its checkout."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -1,7 +1,5 @@
 """Traffic between two hosts of the Compose cluster, and between two machines."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Links between sites: how exactly they keep their round trip, their rate and the mean of their jitter."""
 
-from __future__ import annotations
-
 import json
 import statistics
 import tempfile

@@ -1,7 +1,5 @@
 """Real containers on each path of a packet: under faults, to services, and in a scenario."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Published ports, of a container and through the routing mesh: from the shell and from another host."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

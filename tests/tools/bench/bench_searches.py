@@ -1,7 +1,5 @@
 """The CPU time of a user's first search, on the projects of searches/. Both versions get the same files."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

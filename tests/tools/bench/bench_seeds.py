@@ -1,7 +1,5 @@
 """The CPU time of simulations, against the release. Both versions play the release's files."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """How fast hosts, containers and endpoints come up in a live cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import statistics

@@ -1,7 +1,5 @@
 """The switchboard against that of the release: in a live cluster, and alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`shoal try` on the shop with and without its bugs, on a service with PostgreSQL, and on ten services."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Workloads against a real Redis and a real PostgreSQL, as `shoal play` runs them."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

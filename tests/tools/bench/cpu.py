@@ -1,7 +1,5 @@
 """Reads the CPU time of a tree of processes. It imports only the standard library: both versions use it."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 from collections.abc import Callable, Iterator

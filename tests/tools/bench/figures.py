@@ -1,7 +1,5 @@
 """What a benchmark is, and how its rounds become a ratio, a confidence interval and a verdict."""
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Callable

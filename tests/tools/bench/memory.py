@@ -1,7 +1,5 @@
 """Samples the memory of all processes that a piece of work starts."""
 
-from __future__ import annotations
-
 import os
 import re
 import threading

@@ -8,8 +8,6 @@
 vde_plug (Debian: vdeplug) does the least that a program can do there: a frame is a datagram.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

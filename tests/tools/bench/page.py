@@ -3,8 +3,6 @@
 The page has no comparison with an earlier release: those guard against regression, and tell a user nothing.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

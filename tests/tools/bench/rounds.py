@@ -1,7 +1,5 @@
 """Runs the rounds of a benchmark in a process of its own, so that a crash or a hang loses only its rows."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal

@@ -1,7 +1,5 @@
 """Prints how many frames two switchboards pass in a CPU second, by their size. Both versions run it."""
 
-from __future__ import annotations
-
 import json
 import time
 

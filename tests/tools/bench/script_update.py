@@ -1,7 +1,5 @@
 """Prints the CPU milliseconds of a virtual second during a large rolling update. Both versions run it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """Prints the CPU milliseconds of running worlds, with their programs. Both versions run it."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -1,7 +1,5 @@
 """The two versions of Shoal that rows compare: this checkout, and an earlier release in a cache."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -18,8 +18,6 @@ Exit code 0: all is as it should be; 1: something is not; 2: there is no engine 
 long to make is kept in ~/.cache/shoal; nothing else is left behind.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Copies the work tree as Git checks it out on Windows: symbolic links become text files."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Starts a real Docker engine with a clone beside it, and builds Shoal's images there."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

@@ -4,8 +4,6 @@ A container on node-1 pings a container on node-2 a hundred times a second, and 
 The kernel answers pings for a paused container too. Each scene says what it has shown, or raises Failed.
 """
 
-from __future__ import annotations
-
 import re
 import time
 

@@ -3,8 +3,6 @@
 Each scene says what it has measured, or raises Failed.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from statistics import median

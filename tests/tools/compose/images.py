@@ -6,8 +6,6 @@
 The folders are kept in the cache.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import platform

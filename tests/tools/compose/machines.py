@@ -3,8 +3,6 @@
 A machine has its own network, processes, folder and monotonic clock. Only the examples are on both.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

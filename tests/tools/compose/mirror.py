@@ -6,8 +6,6 @@
 Both are kept in the cache.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import shutil

@@ -1,7 +1,5 @@
 """`docker compose` as a user types it in a folder, on the machine of the engine under test."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

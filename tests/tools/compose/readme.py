@@ -3,8 +3,6 @@
 Each scene says what it has shown, or raises Failed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

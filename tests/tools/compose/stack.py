@@ -3,8 +3,6 @@
 three engines on one cable --> docker stack deploy --> hosts on all machines --> one machine dies
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

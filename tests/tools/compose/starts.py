@@ -1,7 +1,5 @@
 """Starts the Compose cluster many times from nothing, to find races between its services."""
 
-from __future__ import annotations
-
 from tests.tools.compose.cluster import CONTAINERS, UP
 from tests.tools.compose.terminal import Console
 

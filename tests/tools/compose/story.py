@@ -4,8 +4,6 @@ It knows only a terminal in a clone, where the cluster "default" has node-1, nod
 says what it has shown, or raises Failed.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from shoal.course.loading.load import find

@@ -1,7 +1,5 @@
 """A user's terminal, wherever it is, and the commands that the manual tells her to type there."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Each scene says what it has shown, or raises Failed.
 """
 
-from __future__ import annotations
-
 import re
 
 from tests.tools.compose.images import BASE, RELEASE, RELEASES_OF_THE_CLUSTER, ROOT

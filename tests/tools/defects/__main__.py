@@ -3,8 +3,6 @@
 python -m tests.tools.defects [--only NAME] [--seeds COUNT|RANGES] [--healthy N] [--json] [--docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

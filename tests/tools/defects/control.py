@@ -1,7 +1,5 @@
 """Deliberate defects of the control plane: allocation, membership, views."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import ExitStack

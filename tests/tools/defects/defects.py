@@ -3,8 +3,6 @@
 No product code knows of this; what a defect changes is swapped from outside (planting.py).
 """
 
-from __future__ import annotations
-
 import tests.tools.defects.control
 import tests.tools.defects.services
 import tests.tools.defects.traffic  # noqa: F401 - they fill the table

@@ -4,8 +4,6 @@ Each defect has a dense scenario, in which much happens at once, so that hardly 
 ordinary one, as users write them, in which some defects show only where times fall badly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache

@@ -1,7 +1,5 @@
 """How a defect is planted: parts of the product are swapped for as long as a with-block lasts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass

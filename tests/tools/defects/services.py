@@ -1,7 +1,5 @@
 """Deliberate defects of the leader's decisions about services."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from typing import Any
 

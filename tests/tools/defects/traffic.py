@@ -1,7 +1,5 @@
 """Deliberate defects of tables, names and frames, and of what is to be given back."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from typing import Any
 

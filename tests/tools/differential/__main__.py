@@ -4,8 +4,6 @@ Exit code 0: nothing differs but what is meant; 1: something does, or a listed d
 2: the comparison could not be made. An engine of another major version than the imitated one judges nothing.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -5,8 +5,6 @@ A meant one is listed in meant.toml under its script and command, with both bloc
 reason. An entry that no longer occurs is a mistake of the list, and is reported as one.
 """
 
-from __future__ import annotations
-
 import difflib
 import tomllib
 from collections.abc import Iterable

@@ -8,8 +8,6 @@ process 1 ends with this process, however that ends. What has to be removed by h
 control groups that the real engine's containers leave.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

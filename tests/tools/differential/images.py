@@ -3,8 +3,6 @@
 No registry is asked. The tree is busybox, its applets by name, and pages for its web server.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

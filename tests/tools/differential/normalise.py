@@ -6,8 +6,6 @@ What a script itself names stays as it stands: a hardware address that it gives,
 output stays too, save for objects whose keys are identities: those are sorted by the name within.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping

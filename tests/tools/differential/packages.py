@@ -3,8 +3,6 @@
 28.2.2 is imitated, so the newest release of Debian is taken whose engine is no newer than 28.
 """
 
-from __future__ import annotations
-
 import fcntl
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Plays a script against one engine with the docker command, and notes what each line came to."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

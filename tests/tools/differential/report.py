@@ -1,7 +1,5 @@
 """What a person reads of a comparison, and what a program does."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict

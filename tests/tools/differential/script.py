@@ -13,8 +13,6 @@ not for node-1, and `[until 2/2]` that it is given again until its output has th
 begun]` waits for two tasks, of which either can be first. These scripts may also have the lines in FAULTS.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

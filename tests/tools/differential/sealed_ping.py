@@ -4,8 +4,6 @@ It follows the script swarm-encrypted, on the real engines' own cable. The ping 
 node-1, so far on node-2 sends its answer there, and near's kernel counts it.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import shutil

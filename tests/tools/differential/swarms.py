@@ -6,8 +6,6 @@
 No host belongs to a swarm when a script begins: it forms its own.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """`make explore FAULTS=300`: python -m tests.tools.fault_model SEEDS [--paths PATH ...]"""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from functools import partial

@@ -3,8 +3,6 @@
 Of ten seeds in a row, two aim at the host network, and one has a long partition.
 """
 
-from __future__ import annotations
-
 import random
 from functools import partial
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Asks for names and services on every host, and compares the answers with the model."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """Plays seeds on the cluster "default" until one disagrees, and prints the result for launched.py."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

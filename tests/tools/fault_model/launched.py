@@ -1,7 +1,5 @@
 """Plays cases on the Compose cluster and on two machines, from a user's terminal there (in_terminal.py)."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator

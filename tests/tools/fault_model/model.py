@@ -6,8 +6,6 @@ A packet passes points: its sender's interface, both ends of each leg between ho
 and its receiver's interface. The first point at which a fault stops it decides the outcome.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Plays cases on one data path: in the simulator, on live switchboards, or with the live fast path."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter, deque

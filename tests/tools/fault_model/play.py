@@ -7,8 +7,6 @@ Each round opens new connections on all routes, and uses the earlier ones again.
 fault or the heal has returned. What must arrive gets a long timeout, so a busy machine only takes longer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Describes the containers of the generated cases, and the routes between them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import permutations, product
 from typing import NamedTuple

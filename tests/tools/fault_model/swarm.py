@@ -1,7 +1,5 @@
 """Builds the networks and containers of routes.py in either world, and talks to their probes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import defaultdict

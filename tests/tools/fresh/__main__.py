@@ -3,8 +3,6 @@
 Exit code 0: all commands have passed; 1: one has failed; 2: the Debian could not be installed.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

@@ -1,7 +1,5 @@
 """`make explore VERDICTS=10000`: python -m tests.tools.known_truth SEEDS [--jobs N] [--undecided]"""
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """Draws a case from a seed: a store, a model, faults and their timing, and a stall of a host."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Plays one seed, and checks the two properties."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.tools.known_truth.cases import Case

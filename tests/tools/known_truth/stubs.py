@@ -1,7 +1,5 @@
 """Runs the store on virtual time, as stub programs, and notes what its clients have really seen."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math

@@ -1,7 +1,5 @@
 """Decides whether a client could see a mistake. It shares no code with Shoal's judge."""
 
-from __future__ import annotations
-
 import math
 from functools import cache
 

@@ -3,8 +3,6 @@
 python -m tests.tools.nemesis [--seconds 300] [--seed 1] [--nodes 5] [--simulated] [--log FILE]
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -1,7 +1,5 @@
 """Records what users and nemeses do, and the problems that are found."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field

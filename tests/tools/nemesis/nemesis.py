@@ -1,7 +1,5 @@
 """Causes random faults: in nodes, links, the store and clocks. Several can run at the same time."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ networks --> users, nemesis, invariants all the time --> heal --> everybody reac
                                                          --> remove all --> is anything left?
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import dataclass

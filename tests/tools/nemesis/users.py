@@ -4,8 +4,6 @@ Their requests can fail: another user was faster, the store is not available, or
 node must answer in time, and never with a bug.
 """
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Runs the stress test in a simulated world or on a live cluster of its own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

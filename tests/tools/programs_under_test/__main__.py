@@ -6,8 +6,6 @@ A name is a library, such as pysyncobj, or a planted bug, such as vote-forgotten
 same program without the bug. With --story, everything that happens is told.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -1,7 +1,5 @@
 """Plays seeds of libraries, planted bugs and right programs, several at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

@@ -6,8 +6,6 @@ a fixed one would never show them (Groce and others, "Swarm Testing", 2012).
 The `chaos` of scenarios lacks what these programs need: clocks at another speed, and cuts between two hosts.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass

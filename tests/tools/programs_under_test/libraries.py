@@ -10,8 +10,6 @@ No problem was found in pycrdt 0.14.13. pysyncobj 0.3.17 lost no confirmed chang
 `make explore PROGRAMS=pysyncobj SEEDS=1-1000` lists those seeds. `SEEDS=5 ARGS=--story` prints one run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

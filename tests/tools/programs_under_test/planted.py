@@ -4,8 +4,6 @@ A bug is a piece of a program's text, and what stands in its place. So the wrong
 right one in this piece only.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Plays one seed: members on hosts of their own, clients that record what they were told, and faults."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a right program never does, whatever happens to its hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import Any

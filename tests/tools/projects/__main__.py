@@ -1,7 +1,5 @@
 """The command behind `make explore PROJECTS=...`."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Mapping

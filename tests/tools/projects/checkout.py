@@ -1,7 +1,5 @@
 """Fetches a project, and gives each run a fresh copy of it."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import shutil

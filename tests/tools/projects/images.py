@@ -1,7 +1,5 @@
 """Assembles images that behave like the official ones, as far as the projects use them."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import platform

@@ -1,7 +1,5 @@
 """Makes the layers of images, and keeps them in the cache."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import tempfile

@@ -1,7 +1,5 @@
 """Installs packages of conda-forge into the cache, and runs scripts with them."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shutil

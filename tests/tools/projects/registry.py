@@ -1,7 +1,5 @@
 """Offers assembled images to Shoal: as a mirror of Docker Hub, and in a Docker engine."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs `shoal try` on one variant of a project, and keeps its output."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Reads the result of a run, and decides whether it has found the planted bug."""
 
-from __future__ import annotations
-
 import msgspec
 
 from tests.tools.projects.table import Bug

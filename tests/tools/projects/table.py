@@ -1,7 +1,5 @@
 """Reads the table of projects, a TOML file with a section for each."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """The command behind `make explore BUGS=...`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Gets builds of systems from Debian, conda-forge and PyPI. They stay in the cache; nothing is installed."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

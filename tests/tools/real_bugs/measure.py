@@ -1,7 +1,5 @@
 """Searches one build with one scenario, and counts the CPU time of all processes until each bug shows."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

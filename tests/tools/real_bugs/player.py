@@ -3,8 +3,6 @@
 The command itself would not do: it gives the logs of only one failure, and one bug can hide another.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import sys

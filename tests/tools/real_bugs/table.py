@@ -1,7 +1,5 @@
 """The published bugs: their builds, their scenarios, and how a failed run shows their cause."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 from pathlib import Path

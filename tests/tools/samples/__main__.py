@@ -1,7 +1,5 @@
 """Renews the sample outputs and the pictures of the manual from real runs."""
 
-from __future__ import annotations
-
 import argparse
 import functools
 import json

@@ -1,7 +1,5 @@
 """Reads the samples that a page declares, and writes them again with the output of a run. It does no I/O."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import textwrap

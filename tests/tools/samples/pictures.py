@@ -1,7 +1,5 @@
 """The scripts that take the pictures of the manual, and the checksums of their results."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Takes one picture in Chromium, in the folder and network namespace of a script of pictures.py."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

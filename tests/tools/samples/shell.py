@@ -1,7 +1,5 @@
 """Runs the script of a sample in a temporary home, and in a network namespace of its own."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

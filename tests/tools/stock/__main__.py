@@ -3,8 +3,6 @@
 Exit code 0: all parts have passed; 1: one has failed; 2: the machine could not be built, or has stopped.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import shlex

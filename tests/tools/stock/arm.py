@@ -1,7 +1,5 @@
 """The parts of `make stock` that run on the arm64 machine."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

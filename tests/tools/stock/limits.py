@@ -1,7 +1,5 @@
 """Limits of containers by systemd and cgroup v2, for a user who has logged in. `make stock` runs it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

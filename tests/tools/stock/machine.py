@@ -1,7 +1,5 @@
 """A stock Debian in QEMU, without KVM and without a network card, and a root shell on it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

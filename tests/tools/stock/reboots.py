@@ -1,7 +1,5 @@
 """Takes the story of a user's first week through a power failure and a reboot of the stock machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.support.debian import Say

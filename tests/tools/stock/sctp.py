@@ -1,7 +1,5 @@
 """SCTP between two containers, off the fast path. `make stock` runs it, because many kernels lack SCTP."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

@@ -1,7 +1,5 @@
 """Plays seeded runs in one language, and prints a digest of each. `make stock` compares two architectures."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

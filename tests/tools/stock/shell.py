@@ -1,7 +1,5 @@
 """What the tests on the stock machine share: commands as a user types them."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `make stock` runs it as root.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The command behind `make explore YARDSTICK=...`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """Installs the libraries of the projects into the cache, as builds."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Runs Shoal on a copy of a project, and keeps its output."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Decides which bugs were found, and which errors are false."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import msgspec

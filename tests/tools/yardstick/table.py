@@ -1,7 +1,5 @@
 """Lists the bugs, and the projects that have them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.tools.real_bugs.builds import Build

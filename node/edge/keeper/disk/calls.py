@@ -6,8 +6,6 @@ arrives at once; it turns O_SYNC, O_DSYNC, RWF_SYNC and msync into FSYNC.
 Sources: Linux include/uapi/linux/fuse.h (protocol 7.33), fuse(4).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -4,8 +4,6 @@ The symlink WANTED in a node's directory holds the period in which starts are co
 in COPIES, named by its time. All times are from time.monotonic_ns().
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

@@ -9,8 +9,6 @@ error. They cannot simply leave the call unanswered: the kernel does not kill a 
 server.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import json

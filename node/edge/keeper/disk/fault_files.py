@@ -5,8 +5,6 @@ byte to the file for each operation that the fault delays or refuses. Because th
 reaches volumes that are mounted later, and its count can still be read after the host has died.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -5,8 +5,6 @@ and a directory entry changes in a single system call. A sync only cancels undo 
 disk is not synced.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -4,8 +4,6 @@ No path is ever resolved. Each step is one name in an open directory, and follow
 a container writes or asks for leads out of the folder.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

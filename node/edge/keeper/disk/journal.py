@@ -4,8 +4,6 @@ A power failure follows either the "ext4" or the "strict" disk model, and the ch
 happens. So this information is always recorded in the undo log.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Mapping

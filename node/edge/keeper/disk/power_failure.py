@@ -7,8 +7,6 @@ In the "strict" disk model, no file keeps all of its unsynced content; node/disk
 changed_names.py choose the outcome. For the "ext4" model, node/disk_faults/ext4.py does.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import stat

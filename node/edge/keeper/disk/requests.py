@@ -6,8 +6,6 @@ volumes/NAME/_data      the real files, below the mount
 volumes/NAME/disk/      the undo log, the trash and the status
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl
@@ -81,7 +79,7 @@ class DiskRequestHandlers:
             syscalls.unmount(f"{volume}/_data")
         try:
             socket.send_fds(self._servers[volume], [b"."], reply.received_fds)
-        except (KeyError, ConnectionError):
+        except KeyError, ConnectionError:
             self._dismiss_server(volume)
             self._servers[volume], requests = socket.socketpair()
             with requests:

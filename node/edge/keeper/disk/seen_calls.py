@@ -4,8 +4,6 @@ One file has a counter for each possible pattern, which the FUSE server maps int
 as lines of JSON, in the order of their first use. So a known call costs no system call.
 """
 
-from __future__ import annotations
-
 import json
 import mmap
 import os
@@ -65,6 +63,6 @@ def _read_whole_lines(file: int) -> bytes:
 def _parse(content: bytes) -> dict[DiskCallPattern, int]:
     try:
         sites = [DiskCallPattern(*json.loads(line)) for line in content[_COUNTER_BYTES:].splitlines()]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise OSError("its list of disk calls is damaged: remove the volume") from None
     return dict(zip(sites, memoryview(content[:_COUNTER_BYTES]).cast("Q"), strict=False))

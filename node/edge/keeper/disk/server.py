@@ -1,7 +1,5 @@
 """The FUSE server of one data folder's volume: its main loop, and the writes and syncs that faults affect."""
 
-from __future__ import annotations
-
 import errno
 import mmap
 import os

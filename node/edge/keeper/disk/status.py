@@ -4,8 +4,6 @@ Other processes can read the status even while the host is frozen or dead. The s
 into memory, and holds a lock on it to show that it is alive.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json
@@ -125,7 +123,7 @@ def read(volume: Path) -> FuseVolumeStatus | None:
             started_ns, mounts, writes, files, names, written_back = _COUNTERS.unpack(
                 file.read(_COUNTERS.size)
             )
-    except (FileNotFoundError, struct.error):
+    except FileNotFoundError, struct.error:
         return None
     return FuseVolumeStatus(started_ns, mounts, writes, files, names, written_back, is_served)
 
@@ -184,5 +182,5 @@ def _read_lost_changes(directory: int) -> dict[str, LostChanges]:
     try:
         with open(os.open(_LOSSES, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)) as file:
             return {mount: LostChanges(*fields) for mount, fields in json.loads(file.read(4 << 20)).items()}
-    except (FileNotFoundError, ValueError):  # a power failure can cut it
+    except FileNotFoundError, ValueError:  # a power failure can cut it
         return {}

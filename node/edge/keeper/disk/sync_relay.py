@@ -9,8 +9,6 @@ the relay's main thread then syncs the volumes anyway. A slow-disk fault delays 
 queues behind another sync. A power failure waits for it (shoal/cluster/live/node_processes.py).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import queue

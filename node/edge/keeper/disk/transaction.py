@@ -4,8 +4,6 @@ The rest of the log leads back to each file's last sync. This part leads back to
 which is one moment for all names, owners and sizes.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import Counter
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A record is written before the change that it can undo, so half a record at the 
 never synced, because it only has to survive a killed process, not a crash of the real machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import struct
@@ -203,7 +201,7 @@ def _load_from_file(log: UndoLog, directory: int, origin: bytes) -> None:
             at += _HEAD.size + length
             if at <= len(content):
                 _apply_record(log, kind, inode, number, content[at - length : at])
-    except (KeyError, struct.error):
+    except KeyError, struct.error:
         raise OSError("its undo log is damaged: remove the volume") from None
 
 

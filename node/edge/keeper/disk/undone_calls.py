@@ -1,7 +1,5 @@
 """Names the calls that a power failure undoes, from the difference between the files before and after it."""
 
-from __future__ import annotations
-
 import os
 
 from ....disk_faults.changed_names import describe_changed_names

@@ -5,8 +5,6 @@ latencies and node behaviour, so those must be reproduced. The first replay rewr
 results. Up to format 3, hosts also kept using the members that they could not reach.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from shoal.cluster.simulated.old_recordings.first_rules import LegacyBehaviorPatcher

@@ -4,8 +4,6 @@ Each function here wraps one method of the node, and gets the current implementa
 ``today``. Nobody reads the responses of a replay, so the text of error messages does not matter.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import dataclasses

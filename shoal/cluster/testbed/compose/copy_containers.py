@@ -3,8 +3,6 @@
 A container has the rights of the project's containers, on whichever machine its host runs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping, Sequence

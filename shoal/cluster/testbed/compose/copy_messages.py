@@ -1,7 +1,5 @@
 """Words what the user is told about private copies."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterable, Iterator

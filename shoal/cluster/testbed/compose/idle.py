@@ -1,7 +1,5 @@
 """Replaces the program of a Compose service by one that only waits, and that runs in every image."""
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Gives the services of one start a private copy of each path of the user that they can write."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import os

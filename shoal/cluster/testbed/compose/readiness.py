@@ -1,7 +1,5 @@
 """Waits for a container of a Compose project to start, and decides when to give up."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable, Mapping

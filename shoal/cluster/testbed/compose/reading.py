@@ -1,7 +1,5 @@
 """Reads a Compose project, checks it, and finds the variables that it takes from the environment."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

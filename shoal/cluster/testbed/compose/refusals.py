@@ -1,7 +1,5 @@
 """Finds the settings of a Compose project that emulated hosts would reject, using the hosts' validation."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from pathlib import Path

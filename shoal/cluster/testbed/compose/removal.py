@@ -1,7 +1,5 @@
 """Removes a Compose project from all its hosts at once, without a grace period."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Runs the Compose project of a scenario on a live cluster, with the real Docker Compose."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Finds the variables and secrets of a Compose project, so that reports can name them and mask them."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -3,8 +3,6 @@
 The copy of a data folder is removed with the project. The others stay on their hosts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import json

@@ -1,7 +1,5 @@
 """Builds the definitions of a Compose project's named volumes for each host of a live cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote
 

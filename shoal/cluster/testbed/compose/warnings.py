@@ -1,7 +1,5 @@
 """Finds the warnings in the output of Docker Compose."""
 
-from __future__ import annotations
-
 import re
 
 from shoal.node.model.reference import parse_image_reference

@@ -1,7 +1,5 @@
 """Reads from the `build` of a Compose service which images it starts from, and whether it needs BuildKit."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Copies an image of the user's engine to hosts, and exports it only if a host lacks its layers."""
 
-from __future__ import annotations
-
 import os
 import tarfile
 import tempfile

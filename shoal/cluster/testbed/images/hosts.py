@@ -1,7 +1,5 @@
 """Finds, loads and pulls images on one emulated host."""
 
-from __future__ import annotations
-
 import io
 import json
 import shutil

@@ -4,8 +4,6 @@ It runs the commands `docker` and `podman`, so contexts, TLS and SSH work as in 
 needs no socket. The only subcommands are `version`, `image inspect` and `image save`.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import shutil

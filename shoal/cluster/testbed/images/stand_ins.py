@@ -1,7 +1,5 @@
 """Tells which images of a run may be Shoal's imitations, and words the note on each."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

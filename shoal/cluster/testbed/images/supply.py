@@ -1,7 +1,5 @@
 """Decides where each image of a run comes from: the user's engine, the host itself, or a registry."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial

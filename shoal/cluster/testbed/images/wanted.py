@@ -1,7 +1,5 @@
 """Lists the images that a scenario and its Compose project use, and on which hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 It keeps the tests' user and network, and shares /tmp with them. What it writes in their folder stays private.
 """
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

@@ -1,7 +1,5 @@
 """Reports the tests of pytest to the grader. PYTEST_PLUGINS names this module."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

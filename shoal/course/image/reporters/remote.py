@@ -4,8 +4,6 @@ Nothing from that process is trusted. It can return data, raise an ordinary exce
 that the tests have passed. So it gets no more say than the result of an honest function has.
 """
 
-from __future__ import annotations
-
 import functools
 import io
 import json

@@ -3,8 +3,6 @@
 Each report is a line of JSON in a named pipe, which confined programs cannot see.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

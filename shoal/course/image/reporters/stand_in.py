@@ -1,7 +1,5 @@
 """What a guarded copy of a submitted Python file does in the tests, in place of running its code."""
 
-from __future__ import annotations
-
 import builtins
 import functools
 import os

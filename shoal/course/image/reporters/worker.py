@@ -3,8 +3,6 @@
 Requests are pickled. Replies are JSON, because a submitted module controls this process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import importlib.util

@@ -1,7 +1,5 @@
 """Runs a compiler on a program's folder. In a jail it has no network, and sees none of the user's files."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

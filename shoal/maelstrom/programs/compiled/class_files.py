@@ -1,7 +1,5 @@
 """Reads which members a Java class file uses, and redirects calls to another class (JVMS, chapter 4)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The build patches a few lines of Go's standard library, for this program only (g
 shim.go to its runtime. Without SHOAL_START in its environment, the binary is an ordinary program.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import json

@@ -5,8 +5,6 @@ System.in and System.out. This works only for single-threaded programs. A progra
 or another API in REAL_TIME_ONLY is left unchanged, and runs in real time.
 """
 
-from __future__ import annotations
-
 import re
 import zipfile
 from pathlib import Path

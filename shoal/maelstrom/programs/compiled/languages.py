@@ -1,7 +1,5 @@
 """Builds a program with the compiler for its file extension."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import re
@@ -48,7 +46,7 @@ def build(program: Path, *, in_jail: bool, place: Path | None = None) -> Program
         with tempfile.TemporaryDirectory(prefix="shoal-source-") as folder:
             try:
                 copy = _copy_in_utf8(program.absolute(), Path(folder, "app"))
-            except (StartError, OSError):
+            except StartError, OSError:
                 raise error from None
             return _compile(copy, place, in_jail=in_jail)
 

@@ -5,8 +5,6 @@ time. This works only for single-threaded programs. A binary that uses threads, 
 loop runs in real time instead.
 """
 
-from __future__ import annotations
-
 import shutil
 import struct
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ready client of Consul's key-value store."""
 
-from __future__ import annotations
-
 import json
 from http import HTTPStatus
 from typing import Any

@@ -1,7 +1,5 @@
 """The ready client of etcd. It uses the JSON gateway of the v3 API."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64encode
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The common part of the sessions that speak HTTP."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The ready client of any key-value store that speaks HTTP. The workload describes its requests."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from http import HTTPStatus
@@ -176,7 +174,7 @@ class HttpStoreSession(Session):
         text = content.decode(errors="replace")
         try:
             document = json.loads(text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             document = _NOTHING
         return _Answer(response.status, response.headers, text, document, has_length)
 

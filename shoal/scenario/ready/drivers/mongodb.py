@@ -3,8 +3,6 @@
 Errors leave a write's outcome unknown, because a primary can step down after it has applied the write.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 from urllib.parse import quote

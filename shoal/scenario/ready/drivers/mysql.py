@@ -1,7 +1,5 @@
 """The ready client of MySQL and MariaDB. It uses PyMySQL."""
 
-from __future__ import annotations
-
 import pymysql
 from pymysql.constants import ER
 from pymysql.converters import encoders

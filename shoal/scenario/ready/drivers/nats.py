@@ -1,7 +1,5 @@
 """The ready client of NATS JetStream. It uses nats-py, on an event loop of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

@@ -1,7 +1,5 @@
 """The ready client of PostgreSQL. It uses pg8000."""
 
-from __future__ import annotations
-
 from pg8000.native import Connection, DatabaseError, InterfaceError
 
 from shoal.scenario.models.base import Request

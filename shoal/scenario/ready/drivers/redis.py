@@ -1,7 +1,5 @@
 """The ready client of Redis. It uses single connections of redis-py, which repeat no command."""
 
-from __future__ import annotations
-
 import itertools
 import socket
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The common part of the sessions that speak SQL. All values in the statements are Shoal's own numbers."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple

@@ -1,7 +1,5 @@
 """Offers a session's server at a private unix socket, for a driver that opens its own connections."""
 
-from __future__ import annotations
-
 import contextlib
 import select
 import socket

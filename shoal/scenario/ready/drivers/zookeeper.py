@@ -1,7 +1,5 @@
 """The ready client of ZooKeeper. It uses kazoo."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import socket
@@ -137,7 +135,7 @@ class ZookeeperSession(Session):
                 if value != old:
                     raise NoEffect(OTHER_VALUE)
                 self._await(self._client.set_async(path, b"%d" % new, version))
-        except (exceptions.BadVersionError, exceptions.NodeExistsError):
+        except exceptions.BadVersionError, exceptions.NodeExistsError:
             raise NoEffect(OTHER_VALUE) from None
 
     def _set_or_create(self, path: str, data: bytes) -> None:

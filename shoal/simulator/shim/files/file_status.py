@@ -91,7 +91,7 @@ def virtual_stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool 
     fields: dict[str, float] = {
         name: getattr(real_status, name) for name in ("st_blksize", "st_blocks", "st_rdev")
     }
-    for name, nanoseconds in zip(("st_atime", "st_mtime", "st_ctime"), times):  # noqa: B905 - Python 3.9
+    for name, nanoseconds in zip(("st_atime", "st_mtime", "st_ctime"), times):
         fields[name], fields[f"{name}_ns"] = nanoseconds / NANOSECONDS, nanoseconds
     device = OWN_DEVICE
     if real_status.st_dev != ModifiedPaths.disk:

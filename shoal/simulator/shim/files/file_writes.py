@@ -121,7 +121,7 @@ def install() -> None:
 
     def open_file(file: Any, mode: str = "r", buffering: int = -1, *arguments: Any, **named: Any) -> Any:
         if buffering == 0 and "b" in mode:
-            given = {**dict(zip(OTHER_PARAMETERS, arguments)), **named}  # noqa: B905 - some are not given
+            given = {**dict(zip(OTHER_PARAMETERS, arguments)), **named}
             path = file if isinstance(file, int) else os.fspath(file)
             return TrackedFileIO(path, mode, given.get("closefd", True), given.get("opener"))
         opened = real_open(file, mode, buffering, *arguments, **named)

@@ -22,7 +22,7 @@ def _patch_mmap(module: Any) -> None:
 
         def __new__(cls, fileno: int, length: int, *arguments: Any, **named: Any) -> Any:
             self = super().__new__(cls, fileno, length, *arguments, **named)
-            given = {**dict(zip(("flags", "prot", "access"), arguments)), **named}  # noqa: B905
+            given = {**dict(zip(("flags", "prot", "access"), arguments)), **named}
             is_private = given.get("flags", 0) & module.MAP_PRIVATE
             if fileno >= 0 and not is_private and given.get("access") != module.ACCESS_COPY:
                 self._file = file_times.path_of_fd(fileno), posix.fstat(fileno)

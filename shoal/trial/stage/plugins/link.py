@@ -4,8 +4,6 @@ Only PYTHONPATH leads to the plugins for Python, and files there load them. So a
 PYTHONPATH merely runs without them, whereas a name in PYTEST_PLUGINS would make it fail.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Reads the lines that the plugins write during one run of the tests."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, field

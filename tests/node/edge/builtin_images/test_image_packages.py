@@ -1,7 +1,5 @@
 """Built-in images download the programs that the machine lacks: the real apt, with an archive in a folder."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The built-in images as people find them in a container: mounted by overlayfs in a user namespace."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

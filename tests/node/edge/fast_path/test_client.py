@@ -1,7 +1,5 @@
 """A node never sends statements faster than the fast path answers them."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """The kernel forwards for a host only while the host and the fast path process both run."""
 
-from __future__ import annotations
-
 import random
 import socket
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Which ports exchange frames directly: only what both nodes permit."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The kernel holds exactly the ways that the nodes have agreed on."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

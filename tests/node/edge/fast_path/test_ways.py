@@ -1,7 +1,5 @@
 """Which frames the kernel forwards with loss or NAT: only what both nodes permit."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Captures at a node over gRPC: several at once, filters, and readers that do not keep up."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Faults put into force, listed and healed over gRPC, as the bench does it."""
 
-from __future__ import annotations
-
 import asyncio
 
 import grpc

@@ -1,7 +1,5 @@
 """What a node tells about itself over gRPC: state, tables, and drops."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

@@ -1,7 +1,5 @@
 """The gRPC port under strangers, junk and its limits; and the connections to others."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

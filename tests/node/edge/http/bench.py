@@ -1,7 +1,5 @@
 """A server whose answers the test decides, and a client that says exactly what it is told to."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable

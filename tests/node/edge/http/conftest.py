@@ -1,7 +1,5 @@
 """The Engine API's server under test."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Callers that nobody has invited: pages in a browser, and whoever knocks at a port."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """Who may use the Engine API over TCP, and what runs there: the real docker CLI against a node."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

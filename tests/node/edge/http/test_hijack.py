@@ -1,7 +1,5 @@
 """Hijacked connections: bytes both ways, half-closes, clients that are slow, far ahead or gone."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hijacked connections over the TLS port of a node: half-close, back pressure, and clients that vanish."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

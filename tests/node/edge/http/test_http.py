@@ -1,7 +1,5 @@
 """The Engine API's socket: who may use it, what streams, what ends, what junk does to it."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

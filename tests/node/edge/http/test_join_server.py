@@ -1,7 +1,5 @@
 """The door for new nodes under wrong secrets, strangers and junk."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

@@ -1,7 +1,5 @@
 """Archives of a container's files, while its programs change them."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import tarfile

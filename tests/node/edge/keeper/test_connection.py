@@ -1,7 +1,5 @@
 """The node's connection to its keeper."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import closing
 

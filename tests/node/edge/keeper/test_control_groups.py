@@ -1,7 +1,5 @@
 """What the keeper reads in control groups."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

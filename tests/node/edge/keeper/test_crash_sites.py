@@ -1,7 +1,5 @@
 """The draw of crash points."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

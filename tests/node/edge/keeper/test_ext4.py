@@ -1,7 +1,5 @@
 """The ext4 model of a data folder, and when an outcome needs the strict model."""
 
-from __future__ import annotations
-
 import os
 import random
 import stat

@@ -1,7 +1,5 @@
 """The keeper of real containers: it starts in two ways, says what is missing, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ commit of the journal, and with and without a writeback. Zeros at the end of a f
 the model does not know when the size of an append within a block is committed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import random

@@ -1,7 +1,5 @@
 """The relay passes on bytes, EOF, resets and back pressure."""
 
-from __future__ import annotations
-
 import random
 import socket
 import struct

@@ -27,7 +27,7 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2]))):
 def test_a_grandchild_is_an_outside_caller_and_only_a_foreign_server_is_a_service(family, listens_at, called):
     try:
         server = socket.create_server((listens_at, 0), family=family, dualstack_ipv6="ffff" in listens_at)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pytest.skip("this machine has no IPv6")
     port = server.getsockname()[1]
     command = "sh", "-c", '"$@"; true', "sh", sys.executable, "-S", "-c", CALL, called, str(port)

@@ -1,7 +1,5 @@
 """What a power failure leaves of the files in a data folder, and the limits of its undo log."""
 
-from __future__ import annotations
-
 import os
 import random
 import stat

@@ -4,8 +4,6 @@ The model knows nothing of the log. It looks at the real files after each call, 
 file and each name has been since its last sync. Nothing else may be there after a power failure.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import random

@@ -1,7 +1,5 @@
 """Which files of this machine containers may mount."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

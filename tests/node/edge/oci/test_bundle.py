@@ -1,7 +1,5 @@
 """What crun is told about a container: rights, limits, kernel settings."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

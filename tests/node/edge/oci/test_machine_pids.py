@@ -1,7 +1,5 @@
 """A pidfd gives the machine's PID, unless the node cannot know that."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

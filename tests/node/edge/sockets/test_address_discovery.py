@@ -1,7 +1,5 @@
 """What a node finds out by itself about the container or machine that it runs in."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Ports of hosts are real sockets: open where docker says, given back, and shared fairly among hosts."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Super-frames reach a node of this machine whole and without loss; every other peer gets wire frames."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """The underlay's sockets: source ports, refusals, the kernel's limits, and ports that are taken."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Telemetry and its broker: what is retained, and what becomes of it when either of the two goes away."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The log of a node: one event a line, for people or programs, and never more than its bound."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

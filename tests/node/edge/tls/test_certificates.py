@@ -1,7 +1,5 @@
 """Mutual TLS between nodes: who is refused, by whom, and what is said of it."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time

@@ -1,7 +1,5 @@
 """Certificates as Python's own ssl and a strict verifier take them."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from ipaddress import IPv4Address
 

@@ -1,7 +1,5 @@
 """The kernel's IPv6 in a container talks to the stack, through the packet sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import sys

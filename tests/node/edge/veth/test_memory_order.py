@@ -1,7 +1,5 @@
 """The packet ring on a processor that reorders memory accesses. Only real hardware would reorder them."""
 
-from __future__ import annotations
-
 import mmap
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Frames between real containers and the switchboard: TCP super-frames whole, all else as on a wire."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

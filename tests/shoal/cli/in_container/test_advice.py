@@ -1,7 +1,5 @@
 """What the console advises where another machine gets a command with sudo."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.advice.packages import LinuxDistribution, install_command

@@ -1,7 +1,5 @@
 """A user's scripts and tests in the clone, which is the working directory of the console."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The console of the Compose cluster, as far as it shows without an engine."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

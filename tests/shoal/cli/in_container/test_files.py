@@ -1,7 +1,5 @@
 """What the files of deploy/ promise, as far as it shows without an engine. `make compose-test` runs them."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

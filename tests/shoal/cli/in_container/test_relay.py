@@ -1,7 +1,5 @@
 """The relays of deploy/whole, between real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """What a node caught as packets of the file: outer headers, comments, and the order of several nodes."""
 
-from __future__ import annotations
-
 from scapy.layers.inet import ICMP, IP, UDP
 from scapy.layers.l2 import Dot1Q, Ether
 from scapy.layers.vxlan import VXLAN

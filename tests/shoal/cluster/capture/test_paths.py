@@ -1,7 +1,5 @@
 """A path has only the links that nodes have recorded, and says where it breaks off."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

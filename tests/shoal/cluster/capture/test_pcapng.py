@@ -1,7 +1,5 @@
 """What we write as pcapng, another's reader understands."""
 
-from __future__ import annotations
-
 import io
 import struct
 from typing import Any

@@ -1,7 +1,5 @@
 """`shoal up --simulated`, with the real docker command."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A simulated cluster accepts no request with which it could not resume."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.terminal import terminal

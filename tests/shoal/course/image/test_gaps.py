@@ -1,7 +1,5 @@
 """Only a gap that a submission has really met leaves its failure undecided."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The reporters and the confinement run in a real Python here, as they do in the guest.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A class that hands in Dockerfiles is graded in the guest kernel, with the teacher's own tests."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """A lab whose answer is a Dockerfile: its keys, its files, its submissions and its tries."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 import zipfile

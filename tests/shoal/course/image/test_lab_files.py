@@ -1,7 +1,5 @@
 """A lab's own files reach no student unasked, and take the place of none of hers."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 import zipfile

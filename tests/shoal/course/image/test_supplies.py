@@ -1,7 +1,5 @@
 """A lab's packages are fetched once for each Python, and a guest gets only the images that it needs."""
 
-from __future__ import annotations
-
 import os
 import socket
 from pathlib import Path

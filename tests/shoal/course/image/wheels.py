@@ -1,7 +1,5 @@
 """Makes small Python packages, so that no test needs an index."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

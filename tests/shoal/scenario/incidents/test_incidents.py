@@ -1,7 +1,5 @@
 """Every incident fails as its page says, passes when it is fixed, and can be read."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A small healthy swarm as invariants see it, made by hand: two nodes, one overlay, two containers."""
 
-from __future__ import annotations
-
 from shoal.node.state import keys
 from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,

@@ -1,7 +1,5 @@
 """Every planted defect is found within a few seeds, and without one nothing is."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.scenario.invariants.catalogue import KINDS

@@ -1,7 +1,5 @@
 """Worlds in which much happens, and nothing is wrong: no invariant complains."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope

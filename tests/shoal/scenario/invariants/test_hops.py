@@ -1,7 +1,5 @@
 """Invariants that watch frames: what crosses between networks, and what comes past a partition."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

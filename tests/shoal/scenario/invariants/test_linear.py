@@ -1,7 +1,5 @@
 """What is told of the history of an address."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Records that somebody wrote into a store by hand do not stop the invariants."""
 
-from __future__ import annotations
-
 from shoal.kvstore.store import KeyValue, PrefixSnapshot
 from shoal.node.model.network import NetworkRecord
 from shoal.node.model.times import NEVER

@@ -1,7 +1,5 @@
 """What the invariants of services find, in a swarm made by hand."""
 
-from __future__ import annotations
-
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.state import keys
 from shoal.scenario.invariants.invariant import StoreTransactionRecord

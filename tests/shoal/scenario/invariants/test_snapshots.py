@@ -1,7 +1,5 @@
 """Each invariant is content with a healthy swarm, and says what is wrong with a sick one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Runs all invariants on a simulated world, for tests of invariants."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from shoal.judge.verdict import Finding

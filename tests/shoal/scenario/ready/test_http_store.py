@@ -1,7 +1,5 @@
 """What the ready client of an HTTP store sends, and what it makes of each answer."""
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import json

@@ -1,7 +1,5 @@
 """The clients of a causal workload also test a store that replicates only now and then."""
 
-from __future__ import annotations
-
 import random
 from types import SimpleNamespace
 

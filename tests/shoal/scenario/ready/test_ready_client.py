@@ -1,7 +1,5 @@
 """Whether an operation of a ready client has failed or is unknown, and when its connection ends."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from unittest.mock import AsyncMock, Mock

@@ -1,7 +1,5 @@
 """Single sessions of the ready clients, against real servers on the loopback interface."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The ready client of etcd against a real server: its outcomes, its keys and its credentials."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

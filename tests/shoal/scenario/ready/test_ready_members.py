@@ -1,7 +1,5 @@
 """What Shoal learns about the members of a store: ports, logins, data folders and primaries."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A scenario with a ready client is validated, keeps its password secret, and is suggested."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """What a run makes of the replies to its ready clients. The drivers are real, and the servers scripted."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Preparation finds a login for each member, and a store that all of them see. The servers are fakes."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

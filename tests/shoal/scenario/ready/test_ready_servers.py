@@ -3,8 +3,6 @@
 These tests also run with the oldest drivers (requirements/oldest.lock).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

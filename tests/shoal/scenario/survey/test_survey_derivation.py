@@ -1,7 +1,5 @@
 """Which stores the servers of a project form, and which scenario searches them."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

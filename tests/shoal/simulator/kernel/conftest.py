@@ -1,7 +1,5 @@
 """A world whose containers run ordinary Python programs, and one call that plays in it."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Awaitable, Callable, Iterator
 

@@ -3,8 +3,6 @@
 It prints one line at the end: {"failed": [...], "skipped": 3, "passed": 90}.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Each clock and each source of randomness that the standard library offers follows the seed."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 

@@ -1,7 +1,5 @@
 """A container's files lie in a real folder, where users' programs and the engine see the same."""
 
-from __future__ import annotations
-
 import io
 import random
 import shutil

@@ -1,7 +1,5 @@
 """Each ordinary way to make data durable counts, and what does not sync can be lost."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import os

@@ -1,7 +1,5 @@
 """A single container can have a full disk, a wrong clock or a slow network, and its neighbour has not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

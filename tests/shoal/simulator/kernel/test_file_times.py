@@ -1,7 +1,5 @@
 """A file has the virtual time of its last change, and keeps its inode number."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What starts users' programs says why it does not begin, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import select
 import socket

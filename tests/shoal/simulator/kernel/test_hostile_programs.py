@@ -1,7 +1,5 @@
 """Programs that do what no honest one does harm neither the simulation nor other programs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.shoal.simulator.kernel.conftest import Computers, Play

@@ -1,7 +1,5 @@
 """Any number of name lookups can run at once."""
 
-from __future__ import annotations
-
 import pytest
 
 import shoal

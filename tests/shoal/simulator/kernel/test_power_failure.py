@@ -1,7 +1,5 @@
 """When a host dies, its programs lose what they have not synced."""
 
-from __future__ import annotations
-
 from tests.shoal.simulator.kernel.conftest import Computers, Play
 
 COUNTER = """

@@ -1,7 +1,5 @@
 """A program reads the private files of its own folder, and no others."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

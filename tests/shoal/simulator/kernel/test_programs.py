@@ -1,7 +1,5 @@
 """Ordinary Python programs run in simulated containers, and the same seed plays the same run."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

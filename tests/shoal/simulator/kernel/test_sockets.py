@@ -1,7 +1,5 @@
 """Sockets of programs: what is sent arrives, whole and in order."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.shoal.simulator.kernel.conftest import Computers, Play

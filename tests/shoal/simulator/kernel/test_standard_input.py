@@ -1,7 +1,5 @@
 """Programs read what users type, or send with `docker run -i`; with `-t`, on a terminal."""
 
-from __future__ import annotations
-
 import asyncio
 import textwrap
 

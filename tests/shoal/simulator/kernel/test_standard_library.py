@@ -5,8 +5,6 @@ say which ones fail here, and why. A table must be exact: a test that fails is i
 fails, if this version of Python has it.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import sys

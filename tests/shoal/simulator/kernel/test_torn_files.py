@@ -1,7 +1,5 @@
 """A simulated disk fails as a data folder does: both meet the same cases."""
 
-from __future__ import annotations
-
 import base64
 import json
 import random

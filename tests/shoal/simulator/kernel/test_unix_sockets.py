@@ -1,7 +1,5 @@
 """Unix sockets connect the parts of one program."""
 
-from __future__ import annotations
-
 import pytest
 
 from shoal.node.model.container import ExecSpec

@@ -1,7 +1,5 @@
 """Each ordinary way to wait for another thread works on virtual time."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator
 

@@ -6,8 +6,6 @@ docker-registry   Debian's registry
 registry/         its storage, with the project's three images
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import shutil

@@ -4,8 +4,6 @@ A history is causally consistent if some partial order contains the order of eac
 read in it can be put in a row that ends with the value read. This tries all such orders.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

@@ -4,8 +4,6 @@ The store sends each write to the other replicas, late and across partitions. Be
 store gets wrong, it keeps the whole causal past of each client and each write as plain sets.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Judges a generated history as a run does: as that of a workload, or as lines that clients have printed."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Draws a pair of bugs from a seed, accepts the first, and checks what passes."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

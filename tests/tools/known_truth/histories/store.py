@@ -3,8 +3,6 @@
 Each key holds a list of the values written. A model decides what a read makes of that list.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """python -m tests.tools.known_truth.replies COUNT [--cuts]"""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Scripted servers of MongoDB and ZooKeeper. They have one client, so no version needs a check."""
 
-from __future__ import annotations
-
 import json
 import struct
 from typing import Any

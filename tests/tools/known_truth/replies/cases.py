@@ -1,7 +1,5 @@
 """Draws a store with one planted mistake in its replies, and the right twin of that store."""
 
-from __future__ import annotations
-
 import math
 import random
 from dataclasses import dataclass, replace

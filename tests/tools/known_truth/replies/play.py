@@ -1,7 +1,5 @@
 """Runs real workloads and drivers against a scripted server, on virtual time."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

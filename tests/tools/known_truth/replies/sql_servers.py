@@ -1,7 +1,5 @@
 """Scripted servers of PostgreSQL and MySQL. They run one transaction at a time."""
 
-from __future__ import annotations
-
 import copy
 import re
 import struct

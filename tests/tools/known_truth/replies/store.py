@@ -1,7 +1,5 @@
 """The data of a scripted server, the mistakes that it makes, and the verdict that they deserve."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import random

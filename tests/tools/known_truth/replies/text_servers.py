@@ -1,7 +1,5 @@
 """Scripted servers of Redis, etcd, Consul and NATS. They have one client, so no version needs a check."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode, b64encode
 from typing import Any

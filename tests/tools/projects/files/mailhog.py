@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Stands for MailHog, which no package has: it takes mail on port 1025, and lists it on port 8025."""
 
-from __future__ import annotations
-
 import collections
 import json
 import signal
