@@ -10,12 +10,12 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
 SCHEMA = ROOT / "shoal" / "scenario" / "scenario.schema.json"
 PAGE = ROOT / "docs/reference/experiments/scenario-reference.md"
-Schema: TypeAlias = dict[str, Any]
+type Schema = dict[str, Any]
 
 HEAD = """\
 <!-- docs/reference.py writes this page from the docstrings in shoal/scenario/schema/. -->

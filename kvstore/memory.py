@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 from .errors import StoreUnavailable
 from .live import WatchableStore, WatchEventQueue, WatchGroup
 from .mvcc import VersionedKeyValueState
-from .wrapper import Answer, Argument, StoreWrapper
+from .wrapper import StoreWrapper
 
 
 async def no_latency() -> None:
@@ -58,7 +58,7 @@ class InMemoryEtcdClient(StoreWrapper):
         if not self._closed:
             self._unavailable_reason = ""
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         await self._delay_and_check_connection()

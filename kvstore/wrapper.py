@@ -2,12 +2,8 @@
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
-from typing import TypeVar
 
 from .store import CommitResult, KeyValue, PrefixSnapshot, Store, Transaction, WatchEventBatch
-
-Argument = TypeVar("Argument")
-Answer = TypeVar("Answer")
 
 
 class StoreWrapper:
@@ -19,7 +15,7 @@ class StoreWrapper:
     def __init__(self, inner: Store) -> None:
         self._inner = inner
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         """Call a method of the wrapped store. Subclasses override this hook to intercept the calls.

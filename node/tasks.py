@@ -12,7 +12,7 @@ import re
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from .interfaces import Clock
 
@@ -21,7 +21,6 @@ AGAIN_S = 5.0
 ADDRESSES = re.compile(r" at 0x[0-9a-f]+")
 """Matches object addresses in asyncio's messages, which differ from run to run."""
 
-Result = TypeVar("Result")
 Errors = tuple[type[BaseException], ...]
 
 
@@ -43,7 +42,9 @@ def exception_event_fields(context: Mapping[str, Any]) -> dict[str, object]:
     }
 
 
-def start_task(work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()) -> asyncio.Task[Result]:
+def start_task[Result](
+    work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()
+) -> asyncio.Task[Result]:
     """Start an asyncio task, which the caller must await or cancel.
 
     If the task fails with an exception whose type is not in ``raises``, that is reported as a bug.
@@ -74,7 +75,7 @@ class TaskScope:
         """The number of running tasks."""
         return len(self._tasks)
 
-    def start(
+    def start[Result](
         self, work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()
     ) -> asyncio.Task[Result]:
         """Start a coroutine as a background task, which is cancelled when this task group is closed.

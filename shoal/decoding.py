@@ -9,11 +9,8 @@ need only share a nested class. So every type passes through ``prepared`` on its
 
 import os
 import threading
-from typing import TypeVar
 
 import msgspec
-
-Kind = TypeVar("Kind")
 
 _finished: set[object] = set()
 _lock = threading.RLock()
@@ -21,7 +18,7 @@ _lock = threading.RLock()
 os.register_at_fork(before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release)
 
 
-def prepared(kind: Kind) -> Kind:
+def prepared[Kind](kind: Kind) -> Kind:
     """Return the type ``kind``, once msgspec has analysed it and all types within it."""
     if kind not in _finished:
         with _lock:

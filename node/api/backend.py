@@ -5,7 +5,7 @@ Their methods raise the errors of node/errors.py with Docker's messages; app.py 
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ..builder.builder import ImageBuilder
 from ..containers.connect import ContainerNetworkConnector
@@ -28,10 +28,8 @@ from ..services.task_list import Tasks
 from ..state.engine_events import EngineEventBus
 from ..swarm.swarm import Swarm
 
-Item = TypeVar("Item", covariant=True)
 
-
-class ClosableAsyncStream(Protocol[Item]):
+class ClosableAsyncStream[Item](Protocol):
     """An asynchronous stream that an API handler reads, such as a container's output.
 
     The stream starts buffering as soon as it is created, so no item is missed before the first read. Always

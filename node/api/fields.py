@@ -5,11 +5,9 @@ wrong type is rejected. Fields that are never read are not validated.
 """
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from ..errors import InvalidParameter
-
-Value = TypeVar("Value")
 
 _NAMES = {
     bool: "a boolean",
@@ -30,7 +28,7 @@ class JsonFieldReader:
         self._raw = {key.lower(): value for key, value in raw.items()}
         self._where = where
 
-    def get(self, key: str, kind: type[Value], default: Value) -> Value:
+    def get[Value](self, key: str, kind: type[Value], default: Value) -> Value:
         """Return the JSON field ``key``, or ``default`` if the field is absent or null.
 
         Raises InvalidParameter if the value is not of type ``kind``.
@@ -96,7 +94,7 @@ class JsonFieldReader:
         """Read a list of integers."""
         return tuple(self.read_list(key, int, "whole numbers"))
 
-    def read_list(self, key: str, kind: type[Value], what: str) -> list[Value]:
+    def read_list[Value](self, key: str, kind: type[Value], what: str) -> list[Value]:
         """Return the JSON list ``key``, and check that each element is of type ``kind``.
 
         ``what`` describes the expected elements in the error message, such as "strings".

@@ -3,13 +3,11 @@
 import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import TypeVar
 
 from .http import Answer, Request
 
 Handler = Callable[..., Awaitable[Answer]]
 """Takes the request and the values of the path's parameters."""
-Method = TypeVar("Method", bound=Handler)
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +21,7 @@ class Route:
     """Whether the handler reads the request body as a stream."""
 
 
-def route(method: str, *paths: str, streams: bool = False) -> Callable[[Method], Method]:
+def route[Method: Handler](method: str, *paths: str, streams: bool = False) -> Callable[[Method], Method]:
     """Return a decorator that makes a method the handler for URL paths such as "/networks/{name}".
 
     A path parameter may contain slashes, as image names do. If ``streams`` is true, the handler receives the

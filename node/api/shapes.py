@@ -5,12 +5,12 @@ api/types/container/config.go, hostconfig.go; api/types/mount/mount.go).
 """
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from ..errors import InvalidParameter
 from .fields import JsonFieldReader
 
-Shape: TypeAlias = Mapping[str, "Callable[[JsonFieldReader, str], Any] | Shape | tuple[Shape]"]
+type Shape = Mapping[str, "Callable[[JsonFieldReader, str], Any] | Shape | tuple[Shape]"]
 """For each key: a function that reads it, the shape of an object, or the shape of a list's objects."""
 
 TEXT, FLAG, NUMBER, NUMBERS = (

@@ -1,6 +1,6 @@
 """Defines what the reader of a protocol reports, and the interface of such readers."""
 
-from typing import NamedTuple, Protocol, TypeAlias
+from typing import NamedTuple, Protocol
 
 from ..model.call_protocols import CallProtocol, Repeat, ReplyClass
 
@@ -87,9 +87,7 @@ class Pushed(NamedTuple):
     digest: int
 
 
-CallEvent: TypeAlias = (
-    RequestBegan | RequestEnded | ReplyBegan | ReplyEnded | Cancelled | Pushed | RequestGrew
-)
+type CallEvent = RequestBegan | RequestEnded | ReplyBegan | ReplyEnded | Cancelled | Pushed | RequestGrew
 """Reports name a type by its position here, so a new type goes at the end."""
 
 

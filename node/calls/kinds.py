@@ -41,7 +41,7 @@ def matches_kind(pattern: str, kind: str) -> bool:
     wanted, words = pattern.split(), kind.split()
     if wanted == ["*"] or wanted == words:
         return True
-    return 0 < len(wanted) <= len(words) and all(map(_matches_word, wanted, words))
+    return 0 < len(wanted) <= len(words) and all(map(_matches_word, wanted, words, strict=False))
 
 
 class KindCounter:
@@ -77,7 +77,7 @@ def _matches_word(pattern: str, word: str) -> bool:
     if not word.startswith("/"):
         return pattern.lower() == word.lower() or {pattern.upper(), word} == _SCRIPT_COMMANDS
     wanted, segments = pattern.split("/"), word.split("/")
-    return len(wanted) == len(segments) and all(map(_matches_segment, wanted, segments))
+    return len(wanted) == len(segments) and all(map(_matches_segment, wanted, segments, strict=False))
 
 
 def _matches_segment(pattern: str, segment: str) -> bool:

@@ -3,14 +3,12 @@
 import zlib
 from collections.abc import Generator
 from dataclasses import dataclass
-from typing import TypeAlias, TypeVar
 
 MAX_HEAD_BYTES = 65536
 """The most that is kept of one line, header block or message. Bodies only pass through."""
 MAX_SAMPLE_BYTES = 4096
 
-_Result = TypeVar("_Result")
-Reading: TypeAlias = Generator[None, None, _Result]
+type Reading[_Result] = Generator[None, None, _Result]
 
 
 class Unreadable(Exception):

@@ -7,15 +7,12 @@ receiver. So a call whose response is lost has still had its effect, as on a rea
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
-from typing import TypeVar
 
 from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeCutOff, NodeUnreachable
 from .applier import FaultApplier
 from .faults import GOSSIP_PORT, SWARM_PORT, Direction, IpProtocol, TrafficAttributes
 from .kinds import Mode, Plane
 from .table import FaultTable
-
-Answer = TypeVar("Answer")
 
 
 class RpcDroppedByFault(NodeUnreachable):
@@ -64,7 +61,7 @@ class FaultyControlChannel:
         """
         self._inner.serve_control_calls(FaultyControlHandler(answers, self._table, self._clock))
 
-    async def _call_with_faults(
+    async def _call_with_faults[Answer](
         self, address: str, timeout_s: float, call: Coroutine[None, None, Answer]
     ) -> Answer:
         deadline = self._clock.now() + timeout_s

@@ -15,7 +15,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.kvstore.errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.store import Store, WatchEventBatch
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.kvstore.wrapper import StoreWrapper
 
 from ..interfaces import Clock, Timer
 from .changes import wait_for_fault_change
@@ -41,7 +41,7 @@ class FaultyStore(StoreWrapper):
         """Fires when a flapping partition cuts the link again."""
         table.listeners.append(self._break_watches)
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         await self._apply_faults(Direction.OUTGOING, StoreUnavailable)

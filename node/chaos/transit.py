@@ -7,7 +7,7 @@ incoming flow.
 """
 
 from collections.abc import Callable, Iterable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ..drivers.firewall import Firewall
 from ..stack.balancing_sandbox import LoadBalancerSandbox
@@ -20,9 +20,6 @@ from .senders import FrameSenderTracker
 FLOWS_MAX = 16_384
 """A full table evicts the flow that has been idle longest. Its next packet adds it again."""
 FRAGMENTED_MAX = 256
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
 
 class PacketFlow(NamedTuple):
@@ -136,7 +133,7 @@ def _sender_key(router: Sandbox, flow: Flow, *, is_error: bool) -> tuple[str, in
     return router.name, flow.protocol, flow.source, flow.destination[1], is_error
 
 
-def _put_with_eviction(table: dict[Key, Value], key: Key, value: Value, size_max: int) -> None:
+def _put_with_eviction[Key, Value](table: dict[Key, Value], key: Key, value: Value, size_max: int) -> None:
     table.pop(key, None)
     if len(table) >= size_max:
         del table[next(iter(table))]

@@ -5,7 +5,6 @@ import random
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeAlias
 
 import msgspec
 
@@ -56,9 +55,7 @@ class ExecTerminal:
         self._task.close_stdin()
 
 
-StartProcess: TypeAlias = Callable[
-    [ContainerRecord, ExecSpec, Callable[[], Awaitable[Task]]], Awaitable[Task]
-]
+type StartProcess = Callable[[ContainerRecord, ExecSpec, Callable[[], Awaitable[Task]]], Awaitable[Task]]
 
 
 @dataclass(eq=False, repr=False)

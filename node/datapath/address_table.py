@@ -7,7 +7,6 @@ learned   source addresses of frames: they age, and move when they are seen else
 """
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from ..model.address import ZERO_MAC, format_ipv4
 from ..wire import arp, ethernet
@@ -17,19 +16,18 @@ AGEING_S = 300.0
 LEARNED_MAX = 4096
 """The most learned addresses. A full table evicts the least recently seen."""
 
-Destination = TypeVar("Destination")
 NEIGHBORS_MAX = 65_536
 
 
 @dataclass(slots=True)
-class LearnedAddress(Generic[Destination]):
+class LearnedAddress[Destination]:
     """A learned forwarding entry: where a MAC address was last seen, and at what time in seconds."""
 
     destination: Destination
     seen: float
 
 
-class MacAddressTable(Generic[Destination]):
+class MacAddressTable[Destination]:
     """Maps MAC addresses to destinations: ports of a bridge, or remote tunnel endpoints of a VTEP."""
 
     def __init__(self) -> None:

@@ -11,15 +11,12 @@ In mode l3 they use no ARP and get no broadcasts, and the host routes their pack
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Generic, TypeVar
 
 from ..wire import discovery, ethernet, ip
 from .drops import DropReason
 
 LEARNED_MAX = 4096
 """The most learned addresses. A full table evicts the least recently seen."""
-
-AnyPort = TypeVar("AnyPort")
 
 
 class IpvlanIsolationMode(StrEnum):
@@ -34,7 +31,7 @@ class IpvlanIsolationMode(StrEnum):
 
 
 @dataclass(slots=True, eq=False)
-class IpvlanDemultiplexer(Generic[AnyPort]):
+class IpvlanDemultiplexer[AnyPort]:
     """Dispatches frames by IP address among a host interface and the ipvlan containers attached to it.
 
     The ports of the interface and of its containers all share one instance.

@@ -36,13 +36,9 @@ the entries in sorted order, so the outcome depends only on the changes and the 
 
 import random
 from collections.abc import Iterable, Iterator
-from typing import Generic, TypeVar
-
-Entry = TypeVar("Entry", bound=tuple[int, bytes | str])
-"""A directory entry: (inode of the directory, name)."""
 
 
-class UnsyncedDirectoryChanges(Generic[Entry]):
+class UnsyncedDirectoryChanges[Entry: tuple[int, bytes | str]]:
     """Tracks unsynced changes of directory entries, to decide which of them survive a power failure.
 
     Each change holds the inode that the entry has on the disk and its present inode; 0 means "no entry".

@@ -34,10 +34,10 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
-Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove", "write"]
-When: TypeAlias = Literal["before", "after"]
+type Call = Literal["sync", "rename", "create", "truncate", "remove", "write"]
+type When = Literal["before", "after"]
 
 MOMENTS: tuple[When, ...] = "before", "after"
 DEFAULT_RANKS = 8

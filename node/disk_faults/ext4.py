@@ -42,7 +42,7 @@ Source: Linux Documentation/admin-guide/ext4.rst, and dirty_expire_centisecs in 
 """
 
 import random
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from .torn_files import (
     BLOCK_BYTES,
@@ -53,7 +53,7 @@ from .torn_files import (
     truncated_block_offset,
 )
 
-DiskModel: TypeAlias = Literal["strict", "ext4"]
+type DiskModel = Literal["strict", "ext4"]
 COMMIT_NS, WRITEBACK_NS = 5 * 10**9, 30 * 10**9
 
 

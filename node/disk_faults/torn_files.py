@@ -88,7 +88,9 @@ class FileSizesSinceSync:
             self.lowest = min(self.lowest, size)
         elif size > now:
             if len(self.steps) >= STEPS_MAX:
-                self.steps = list(map(_merge_appended_ranges, self.steps[::2], self.steps[1::2]))
+                self.steps = list(
+                    map(_merge_appended_ranges, self.steps[::2], self.steps[1::2], strict=False)
+                )
             self.steps.append((max(start, now), size))
 
     def largest_surviving_size_up_to(self, limit: int, unit: int = SECTOR_BYTES) -> int:

@@ -1,20 +1,16 @@
 """An event loop for Shoal's own processes in the guest kernel, where system calls are expensive."""
 
 import asyncio
-import os
 import selectors
-import sys
-import threading
 import time
-from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from collections.abc import Coroutine
+from typing import Any
 
 from .keeper.clocks import kernel_supports_clock_faults
 
 INTERVAL_S = 0.0005
 SKIPS_MAX = 8
 """Computing takes no time in the guest, so INTERVAL_S alone would let a busy task starve the sockets."""
-ResultT = TypeVar("ResultT")
 
 
 class _SparingSelector(selectors.EpollSelector):
@@ -34,7 +30,7 @@ class _SparingSelector(selectors.EpollSelector):
         return ready
 
 
-def run(main: Coroutine[Any, Any, ResultT]) -> ResultT:
+def run[ResultT](main: Coroutine[Any, Any, ResultT]) -> ResultT:
     """Do what asyncio.run does, with fewer system calls if this is the guest kernel."""
     is_guest = kernel_supports_clock_faults()
     with asyncio.Runner(loop_factory=_new_loop if is_guest else None) as runner:
@@ -44,19 +40,4 @@ def run(main: Coroutine[Any, Any, ResultT]) -> ResultT:
 def _new_loop() -> asyncio.AbstractEventLoop:
     loop = asyncio.SelectorEventLoop(_SparingSelector())
     asyncio.set_event_loop(loop)
-    if sys.version_info < (3, 12):
-        _find_loop_without_getpid(loop)
     return loop
-
-
-def _find_loop_without_getpid(loop: asyncio.AbstractEventLoop) -> None:
-    """Replace the functions that return the running loop. In Python 3.11, each call checks for a fork."""
-    own_threads = {threading.get_ident()}
-    os.register_at_fork(after_in_child=own_threads.clear)
-
-    def with_shortcut(find: Callable[[], object]) -> Callable[[], object]:
-        return lambda: loop if threading.get_ident() in own_threads and loop.is_running() else find()
-
-    for module in asyncio, asyncio.events:
-        for name in "get_running_loop", "_get_running_loop":
-            setattr(module, name, with_shortcut(getattr(module, name)))

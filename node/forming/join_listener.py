@@ -14,7 +14,6 @@ import hashlib
 import hmac
 import random
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 
@@ -42,7 +41,6 @@ RETRY_S = 1.0
 CONNECTIONS_MAX = 16
 """Maximum number of join requests that are served concurrently."""
 DIGEST_MAX = 1 << 256
-Message = TypeVar("Message", bound=msgspec.Struct)
 
 
 class JoinChallenge(msgspec.Struct, frozen=True):
@@ -193,7 +191,7 @@ async def _send(stream: TcpStream, message: msgspec.Struct) -> None:
     await stream.write(msgspec.json.encode(message) + b"\n")
 
 
-async def _receive(stream: TcpStream, kind: type[Message]) -> Message:
+async def _receive[Message: msgspec.Struct](stream: TcpStream, kind: type[Message]) -> Message:
     """Read one message. Raises OSError, or Unavailable if it is malformed or too long."""
     text = b""
     try:

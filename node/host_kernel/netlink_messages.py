@@ -3,7 +3,7 @@
 import os
 import struct
 from collections.abc import Iterator, Sequence
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 ACKNOWLEDGE, ECHO, REPLACE, EXCLUSIVE, CREATE, APPEND, DUMP = 0x4, 0x8, 0x100, 0x200, 0x400, 0x800, 0x300
 RECEIVED_BYTES_MAX = 1 << 16
@@ -13,7 +13,7 @@ _REQUEST, _NESTED, _TYPE_MASK = 0x1, 0x8000, 0x3FFF
 _ERROR, _DONE = 2, 3
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
 
-Attributes: TypeAlias = Sequence[tuple[int, "int | str | bytes | Attributes"]]
+type Attributes = Sequence[tuple[int, "int | str | bytes | Attributes"]]
 """Types with their values. A number is sent in 32 bits and in network byte order, as netfilter wants it."""
 
 

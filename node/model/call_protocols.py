@@ -1,12 +1,12 @@
 """Names the application protocols whose calls Shoal reads, and the classes of their replies."""
 
 from enum import StrEnum
-from typing import Literal, TypeAlias
+from typing import Literal
 
-ReplyClass: TypeAlias = Literal["ok", "refused", "failed"]
+type ReplyClass = Literal["ok", "refused", "failed"]
 """With "refused", the callee objects to the request, as with status 404. With "failed", it has trouble
 of its own, as with status 503."""
-Repeat: TypeAlias = Literal["", "same", "keyed", "unknown", "adds"]
+type Repeat = Literal["", "same", "keyed", "unknown", "adds"]
 """What a write does if it is executed again. A read has "".
 
 * "same": it leaves the same data, as DELETE does.

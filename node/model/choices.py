@@ -10,11 +10,10 @@ wording must not change.
 import random
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from typing import TypeVar, cast
+from typing import cast
 
-Value = TypeVar("Value", str, int)
 Values = Mapping[str, str | int]
-Keep = Callable[[Value, Callable[[Value], bool]], Value]
+type Keep[Value: (str, int)] = Callable[[Value, Callable[[Value], bool]], Value]
 """The type of ``record_choice`` with its first two arguments bound."""
 
 
@@ -58,7 +57,7 @@ class RecordedRng(random.Random):
         self.shared, self.node = shared, node
 
 
-def record_choice(
+def record_choice[Value: (str, int)](
     rng: random.Random | None, what: str, value: Value, is_free: Callable[[Value], bool] = lambda _: True
 ) -> Value:
     """Record an id, name, address or port that a node has chosen, so that a replay can reuse it.

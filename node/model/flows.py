@@ -1,11 +1,11 @@
 """Counts the bytes and the drops of links, published ports and pairs of services, for the plots."""
 
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 import msgspec
 
-FlowKind: TypeAlias = Literal["link", "port", "pair"]
-Sighting: TypeAlias = Literal["sent", "arrived", "lost"]
+type FlowKind = Literal["link", "port", "pair"]
+type Sighting = Literal["sent", "arrived", "lost"]
 
 
 class CountingRequest(NamedTuple):

@@ -6,7 +6,7 @@ It does not decide what follows from that: shoal/scenario/results/gaps.py does, 
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -17,7 +17,7 @@ GAPS_MAX = 1000
 EVENT = "run.gap"
 """The event with which a node writes a gap to its log."""
 
-GapKind: TypeAlias = Literal["dropped", "lacking", "imitated", "trouble"]
+type GapKind = Literal["dropped", "lacking", "imitated", "trouble"]
 """What a gap means for a run:
 
 * "dropped": a limit, a key or a part of a fault had no effect, so the program had an easier time than it

@@ -5,7 +5,7 @@ Keys are case-insensitive, null means absent, and unknown keys are ignored.
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 from msgspec import inspect
@@ -14,14 +14,11 @@ from shoal.decoding import prepared
 
 from ..errors import InvalidParameter
 
-Struct = TypeVar("Struct", bound=msgspec.Struct)
-T = TypeVar("T")
-
 NUMBER_MAX = 2**63
 """The exclusive bound of an int64, the limit for both Go and the store."""
 
 
-def json_object_to_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
+def json_object_to_struct[Struct: msgspec.Struct](raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
     """Convert a JSON object to the struct type ``kind``.
 
     Raises InvalidParameter for a wrongly typed field.
@@ -32,7 +29,7 @@ def json_object_to_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
         raise InvalidParameter(f"invalid JSON: {error}") from None
 
 
-def decode(data: bytes, kind: type[T]) -> T:
+def decode[T](data: bytes, kind: type[T]) -> T:
     """Decode a JSON document into the type ``kind``. Raises msgspec.DecodeError."""
     try:
         return convert(msgspec.json.decode(data), kind)
@@ -40,7 +37,7 @@ def decode(data: bytes, kind: type[T]) -> T:
         raise msgspec.DecodeError(str(error)) from None
 
 
-def convert(value: Any, kind: type[T]) -> T:
+def convert[T](value: Any, kind: type[T]) -> T:
     """Convert decoded JSON to the type ``kind``. Raises msgspec.ValidationError."""
     return msgspec.convert(_normalize_value(value, _type_info(cast(type, kind))), prepared(kind))
 

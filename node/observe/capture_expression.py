@@ -8,7 +8,6 @@ host ADDRESS` or `[src|dst] net CIDR`. Primitives combine with `not`, `and`, `or
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from ..model.address import is_in_subnet, parse_cidr, parse_ip
 from ..wire import arp, ethernet, ip, ipv4
@@ -17,7 +16,6 @@ from ..wire.malformed import MalformedPacket
 WORDS_MAX = 100
 SERVICES = {"ssh": 22, "domain": 53, "http": 80, "https": 443, "iperf3": 5201}
 """The common service names from /etc/services."""
-End = TypeVar("End")
 _PROTOCOLS = {"tcp": ipv4.PROTOCOL_TCP, "udp": ipv4.PROTOCOL_UDP}
 _ICMP_IN = {"icmp": "ip", "icmp6": "ip6"}
 
@@ -159,7 +157,7 @@ def _combine_predicates(first: Test, second: Test, *, is_and: bool) -> Test:
     return lambda asked: first(asked) or second(asked)
 
 
-def _select_source_or_destination(both: tuple[End, End], direction: str) -> tuple[End, ...]:
+def _select_source_or_destination[End](both: tuple[End, End], direction: str) -> tuple[End, ...]:
     """Return the elements of a (source, destination) pair that a tcpdump filter should test.
 
     ``direction`` is "src" or "dst" to select one element, or empty to select both.

@@ -274,7 +274,7 @@ class Capture:
         where, keys = list(map(numbers.__getitem__, places)), tuple[EspKey, ...]()
         if FrameWithEspPacket in set(map(type, moved)):
             keys = convert_to_esp_or_plaintext(self._wanted, points, where, moved)
-        again = list(map(is_, moved, [None, *moved]))
+        again = list(map(is_, moved, [None, *moved], strict=False))
         frames = list(compress(moved, map(not_, again)))
         cut = self._wanted.frame_bytes_max
         decisions, self._decisions = tuple(self._decisions), {}

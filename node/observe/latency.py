@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from shoal.kvstore.store import Store
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.kvstore.wrapper import StoreWrapper
 
 from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport
 from ..model.metrics import LATENCY_BOUNDS_S, Latency
@@ -78,7 +78,7 @@ class TimedStore(StoreWrapper):
         super().__init__(inner)
         self._stopwatch = stopwatch
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         with self._stopwatch.time_operation(operation.__name__):

@@ -6,7 +6,7 @@ outcome is unknown, so it stays (moby: libnetwork/drivers/remote/driver.go, docs
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -35,8 +35,6 @@ from .plugin import NETWORK_DRIVER, Plugin, PluginMethodMissing, PluginRefused, 
 
 LOCAL_SPACE, GLOBAL_SPACE = "LocalDefault", "GlobalDefault"
 """Names of the engine's own address spaces."""
-
-Answer = TypeVar("Answer", bound=msgspec.Struct)
 
 
 class InvalidPluginResponse(Failed):
@@ -168,7 +166,9 @@ class NetworkPlugin:
         data = {"Address": address, "BindAddress": address, "Self": is_self}
         await self._call_plugin(method, {"DiscoveryType": 1, "DiscoveryData": data}, Response)
 
-    async def _call_plugin(self, method: str, body: Mapping[str, Any] | None, answer: type[Answer]) -> Answer:
+    async def _call_plugin[Answer: msgspec.Struct](
+        self, method: str, body: Mapping[str, Any] | None, answer: type[Answer]
+    ) -> Answer:
         return await self.plugin.call_with_retries(f"{NETWORK_DRIVER}.{method}", body, answer)
 
     async def _register_undo_call(

@@ -14,7 +14,7 @@ daemon/pkg/plugin/store.go). Each row below shows a kind of failure and its erro
 
 import re
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakValueDictionary
 
 import msgspec
@@ -40,8 +40,6 @@ _NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}")
 
 DECODE_ERRORS = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 """The exceptions that decoding untrusted JSON may raise."""
-
-Answer = TypeVar("Answer", bound=msgspec.Struct)
 
 
 class Response(msgspec.Struct, frozen=True):
@@ -110,7 +108,7 @@ class Plugin:
             self._address = self._plugins.find_plugin_address(self.name) or self._address
         return bool(self._address)
 
-    async def call_with_retries(
+    async def call_with_retries[Answer: msgspec.Struct](
         self, method: str, body: Mapping[str, Any] | None, answer: type[Answer]
     ) -> Answer:
         """Call a method and decode its response, retrying with backoff while the plugin is unreachable.
@@ -179,7 +177,9 @@ class PluginTable:
         return name in self._known
 
 
-def _decode_response(method: str, response: PluginResponse, answer: type[Answer]) -> Answer:
+def _decode_response[Answer: msgspec.Struct](
+    method: str, response: PluginResponse, answer: type[Answer]
+) -> Answer:
     """Decode a plugin's response into the type ``answer``. Raises Failed for an error or an invalid body."""
     if len(response.body) > ANSWER_BYTES_MAX:
         raise PluginOutcomeUnknown(f"{method}: the plugin's answer is longer than {ANSWER_BYTES_MAX} bytes")

@@ -6,9 +6,7 @@ container's IP stack keeps running, so it still answers pings.
 
 import asyncio
 from collections.abc import Coroutine, Generator
-from typing import Any, Generic, TypeVar
-
-Result = TypeVar("Result")
+from typing import Any
 
 
 class _YieldToEventLoop:
@@ -39,7 +37,7 @@ class PauseSwitch:
             thawed.set_result(None)
 
 
-class PausableCoroutine(Generic[Result]):
+class PausableCoroutine[Result]:
     """Wraps a coroutine so that it does not resume from an await while its container is paused."""
 
     def __init__(self, pause_switch: PauseSwitch, work: Coroutine[Any, Any, Result]) -> None:

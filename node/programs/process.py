@@ -5,7 +5,7 @@ import posixpath
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, MutableMapping
 from dataclasses import dataclass, field, replace
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ..interfaces import Clock
 from ..runtime.users import ROOT, User, name_for_id
@@ -17,8 +17,6 @@ from .streams import BrokenPipe, Pipe, ProgramOutputStream
 
 IGNORED_BY_DEFAULT = (17, 18, 23, 28)
 """CHLD, CONT, URG, WINCH."""
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 TASKS_MAX = 300
 """The most tasks that one container's shells may run at the same time."""
 
@@ -166,7 +164,7 @@ class Process:
         """Whether the process has CAP_NET_ADMIN. Only root gets capabilities."""
         return self.user.uid == 0 and (self.is_privileged or "NET_ADMIN" in self.userland.capabilities)
 
-    def start(
+    def start[**Arguments, Result](
         self,
         work: Callable[Arguments, Coroutine[Any, Any, Result]],
         *arguments: Arguments.args,
@@ -179,7 +177,7 @@ class Process:
         running = self.run_pausable(work, *arguments, **named)
         return start_task(running, f"task of {self.arguments[0]}", raises=(OSError, BrokenPipe))
 
-    def fork(
+    def fork[**Arguments, Result](
         self,
         work: Callable[Arguments, Coroutine[Any, Any, Result]],
         *arguments: Arguments.args,
@@ -198,7 +196,7 @@ class Process:
         task.add_done_callback(tasks.pop)
         return task
 
-    async def run_pausable(
+    async def run_pausable[**Arguments, Result](
         self,
         work: Callable[Arguments, Coroutine[Any, Any, Result]],
         *arguments: Arguments.args,

@@ -1,7 +1,7 @@
 """Finds swarm records by id, name or id prefix."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ..errors import InvalidParameter, NotFound
 
@@ -11,15 +11,12 @@ class _HasId(Protocol):
     def id(self) -> str: ...
 
 
-Item = TypeVar("Item", bound=_HasId)
-
-
-def sorted_by_id(records: Mapping[str, Item]) -> Sequence[Item]:
+def sorted_by_id[Item: _HasId](records: Mapping[str, Item]) -> Sequence[Item]:
     """Return the records sorted by id."""
     return [records[identity] for identity in sorted(records)]
 
 
-def find(kind: str, found: Iterable[Item], term: str, name: Callable[[Item], str]) -> Item:
+def find[Item: _HasId](kind: str, found: Iterable[Item], term: str, name: Callable[[Item], str]) -> Item:
     """Return the record in ``found`` whose id, name or id prefix is ``term``, tried in that order.
 
     ``kind`` names the type of record in error messages. Raises NotFound if no record matches, and

@@ -6,12 +6,9 @@ The caller waits for both directions, outside the call's timeout. So distance al
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from functools import partial
-from typing import TypeVar
 
 from ..interfaces import ControlRpcHandler, ControlRpcTransport
 from .links import SiteLinks
-
-Answer = TypeVar("Answer")
 
 
 class DistantControlTransport:
@@ -53,7 +50,7 @@ class DistantControlTransport:
     def _site_at(self, address: str) -> str:
         return self._links.site_of(self._name_of(address))
 
-    async def _call_over_link(self, address: str, call: Callable[[], Awaitable[Answer]]) -> Answer:
+    async def _call_over_link[Answer](self, address: str, call: Callable[[], Awaitable[Answer]]) -> Answer:
         site = self._site_at(address)
         await self._links.wait_for_message(self._links.link_to(site))
         answer = await call()

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.kvstore.store import Store, WatchEventBatch
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.kvstore.wrapper import StoreWrapper
 
 from ..interfaces import Clock
 from ..tasks import start_task
@@ -24,7 +24,7 @@ class DistantStore(StoreWrapper):
         self._there = links.link_to(links.topology.store_site)
         self._back = links.link_from(links.topology.store_site)
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         await self._links.wait_for_message(self._there)

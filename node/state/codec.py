@@ -1,14 +1,11 @@
 """Encodes records as JSON for the stores, and decodes them. People can read it with etcdctl."""
 
 from functools import lru_cache
-from typing import TypeVar
 
 import msgspec
 
 from shoal.decoding import prepared
 from shoal.versions.stored_formats import RECORD, UnknownFormat
-
-Record = TypeVar("Record")
 
 REMEMBERED_MAX = 65_536
 """Size of the cache of decoded values. A watch often repeats what a listing returned, and in a simulation
@@ -28,7 +25,7 @@ def encode(record: object) -> bytes:
     return RECORD.add_version_field(document) if document.startswith(b"{") else document
 
 
-def decode(value: bytes, kind: type[Record]) -> Record:
+def decode[Record](value: bytes, kind: type[Record]) -> Record:
     """Decode a stored value as a record of type ``kind``. Raises UndecodableRecord."""
     record = _decode_cached(value, kind)  # type: ignore[arg-type] # mypy does not see that classes are hashable
     assert isinstance(record, kind)

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from ipaddress import ip_interface, ip_network
 from itertools import chain, islice, repeat
-from typing import TypeAlias
 
 import msgspec
 
@@ -45,7 +44,7 @@ SWARM_POOLS: Pools = (("10.0.0.0/8", 24),)
 SUBNETS_REMEMBERED_MAX = 1024
 ADDRESSES_REMEMBERED_MAX = 4096
 
-Lane: TypeAlias = tuple[int, int]
+type Lane = tuple[int, int]
 """(remainder, modulus): selects the addresses whose integer value leaves that remainder (reservations.py)."""
 WHOLE: Lane = 0, 1
 

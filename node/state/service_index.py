@@ -1,7 +1,6 @@
 """Indexes services, their tasks and the tasks' endpoints: by service, by node, and by task."""
 
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
 from ..model.network import EndpointRecord
 from ..model.service import (
@@ -25,7 +24,6 @@ ServicePart = (
     | SecretKeyRecord
     | ConfigRecord
 )
-Item = TypeVar("Item")
 
 
 class ServiceIndex:
@@ -152,7 +150,7 @@ class ServiceIndex:
         _remove_from_index(self._on_node, task.node, task.id)
 
 
-def _remove_from_index(index: dict[str, dict[str, Item]], key: str, identity: str) -> None:
+def _remove_from_index[Item](index: dict[str, dict[str, Item]], key: str, identity: str) -> None:
     held = index.get(key, {})
     held.pop(identity, None)
     if not held:

@@ -1,14 +1,14 @@
 """Reads the TCP header of a frame that may be truncated, or a super-frame."""
 
 import struct
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from . import ethernet, ip, ipv4, tcp
 from .checksum import checksum
 from .malformed import MalformedPacket
 from .super_frame import SuperFrame
 
-End: TypeAlias = tuple[bytes, int]
+type End = tuple[bytes, int]
 """An IP address and a port."""
 
 

@@ -20,7 +20,6 @@ from shoal.cli.compose_services import expand_compose_service_names
 from shoal.cli.fault_warnings import warnings_about_fault
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import (
-    Command,
     combine_click_options,
     json_option,
     name_option,
@@ -107,7 +106,7 @@ def fault_command_decorator(
     return wrap
 
 
-def fault_scope_options(
+def fault_scope_options[Command: Callable[..., Any]](
     kind: type[Kind], *, on: bool = True, wire: bool = True
 ) -> Callable[[Command], Command]:
     """Return a decorator that adds --for, --name and --json to a `shoal chaos` subcommand.
@@ -169,7 +168,7 @@ def fault_scope_options(
     return combine_click_options(*options)
 
 
-def duration_option(command: Command) -> Command:
+def duration_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add --for: how long a fault lasts."""
     text = "Duration of the fault, such as 10s or 2m. The maximum is one hour."
     return click.option("--for", "lasts", type=TIME, default="30s", show_default=True, help=text)(command)

@@ -2,15 +2,12 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from shoal.cluster.connections import connect_node, describe_failed_call
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
-
-Answer = TypeVar("Answer")
 
 
 def check_node_running(entry: NodeEntry) -> None:
@@ -19,12 +16,14 @@ def check_node_running(entry: NodeEntry) -> None:
         raise ClusterError(reason)
 
 
-def call_node(entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]]) -> Answer:
+def call_node[Answer](entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]]) -> Answer:
     """Connect to a node over gRPC, await ``question(client)``, and return its result. Raises ClusterError."""
     return call_nodes([entry], question)[0]
 
 
-def call_nodes(entries: list[NodeEntry], question: Callable[[NodeClient], Awaitable[Answer]]) -> list[Answer]:
+def call_nodes[Answer](
+    entries: list[NodeEntry], question: Callable[[NodeClient], Awaitable[Answer]]
+) -> list[Answer]:
     """Await ``question(client)`` with a gRPC client of each node, concurrently, and return the results.
 
     Raises ClusterError, which names the first node that fails.

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Sequence
 from functools import reduce
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
     from shoal.cluster.record import Cluster
 
-Command = TypeVar("Command", bound=Callable[..., Any])
 UNWRAPPED_COLUMNS = ("HOST", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
 """Columns that are never wrapped, because people copy their values."""
 
@@ -61,17 +60,19 @@ name_option = click.option(
 """Adds --name, which is also read from SHOAL_CLUSTER, and from the folder of a lab."""
 
 
-def seed_option(text: str) -> Callable[[Command], Command]:
+def seed_option[Command: Callable[..., Any]](text: str) -> Callable[[Command], Command]:
     """Return the option --seed, with ``text`` as its help."""
     return click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True, help=text)
 
 
-def combine_click_options(*options: Callable[[Any], Any]) -> Callable[[Command], Command]:
+def combine_click_options[Command: Callable[..., Any]](
+    *options: Callable[[Any], Any],
+) -> Callable[[Command], Command]:
     """Combine several click option decorators into one. --help lists the options in reverse order."""
     return lambda command: reduce(lambda decorated, option: option(decorated), options, command)
 
 
-def python_interpreter_option(command: Command) -> Command:
+def python_interpreter_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --python, which chooses the interpreter for the built-in image `python`.
 
     The command receives it as a dict of node settings: {"python": PATH}, or {} without the option.
@@ -88,14 +89,14 @@ def python_interpreter_option(command: Command) -> Command:
     )(command)
 
 
-def allow_local_option(command: Command) -> Command:
+def allow_local_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --allow-local to a command that plays a scenario on virtual time."""
     return click.option(
         "--allow-local", is_flag=True, help="Let the scenario's settings act on this machine."
     )(command)
 
 
-def local_images_option(command: Command) -> Command:
+def local_images_option[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the option --no-local-images."""
     return click.option(
         "--no-local-images",
@@ -104,7 +105,7 @@ def local_images_option(command: Command) -> Command:
     )(command)
 
 
-def dask_options(command: Command) -> Command:
+def dask_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options for running on a Dask cluster: --on SCHEDULER, and --insecure to allow plain TCP."""
     insecure = click.option(
         "--insecure", is_flag=True, help="Allow a tcp:// address for --on, which does not use TLS."

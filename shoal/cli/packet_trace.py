@@ -8,7 +8,7 @@ import re
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import click
 
@@ -48,7 +48,6 @@ PREPARED_S = 60.0
 TOOLS_S = 60
 """The tools container exits by itself after this long, in case it is not removed."""
 FRAME_PLANES = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
-Result = TypeVar("Result")
 SHORT_DELAY_S = 0.25
 """A shorter delay does not explain that a probe got no answer."""
 HOPS_MAX = 200_000
@@ -283,7 +282,9 @@ def _send_and_follow(cluster: Cluster, sender: ProbeSender, probe: Probe) -> Pac
     return path_of_probe(capture, sender, probe, code, output)
 
 
-async def capture_during(cluster: Cluster, work: Callable[[], Result]) -> tuple[ClusterCapture, Result]:
+async def capture_during[Result](
+    cluster: Cluster, work: Callable[[], Result]
+) -> tuple[ClusterCapture, Result]:
     """Capture on all running nodes while ``work`` runs in a thread."""
     steps = PacketHopCollector()
     async with AsyncExitStack() as stack:

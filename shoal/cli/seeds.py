@@ -16,7 +16,7 @@ from shoal.cli.terminal import StatusLine, print_stderr_line
 
 if TYPE_CHECKING:
     from shoal.scenario.schema.model import Scenario
-    from shoal.search.runs import RunT
+    from shoal.search.runs import SeededRun
     from shoal.search.seeds import SearchOptions, SeedSearch
 
 SEEDS_HELP = (
@@ -61,7 +61,7 @@ class SeedSearchRequest:
         return search
 
 
-def search_for_failures(
+def search_for_failures[RunT: SeededRun](
     search: SeedSearch[RunT], runs: Generator[RunT], again: Callable[[RunT], str], *, err: bool
 ) -> None:
     """Count the results of ``runs`` in ``search`` until the search is over, and show the progress.
@@ -136,7 +136,9 @@ def seed_search_from_options(options: Mapping[str, Any], option: str = "--seeds"
     return None
 
 
-def iter_runs_showing_progress(runs: Generator[RunT], planned: int | None) -> Generator[RunT]:
+def iter_runs_showing_progress[RunT: SeededRun](
+    runs: Generator[RunT], planned: int | None
+) -> Generator[RunT]:
     """Yield each of ``runs`` unchanged, while showing on stderr how many seeds have run and failed."""
     from shoal.search.seeds import format_runs_per_hour
 

@@ -18,7 +18,7 @@ never get their turn lie on a cycle, or follow one.
 import heapq
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Undecided
@@ -27,7 +27,7 @@ BITS_MAX = 1 << 30
 """The most bits that all sets of versions may have at one time: 128 MiB. Beyond it, the run is undecided."""
 WORK_MAX = 1 << 37
 """The limit on the operations times the versions that were read, which the judge's time grows with."""
-Version: TypeAlias = tuple[Hashable, Hashable]
+type Version = tuple[Hashable, Hashable]
 """A key and a value. With the value None, it is the key before its first write."""
 
 

@@ -14,11 +14,11 @@ import math
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 OPERATIONS_MAX = 1_000_000
 """The default limit on the operations in one history."""
-Phase: TypeAlias = Literal["first", "run", "final", "marker"]
+type Phase = Literal["first", "run", "final", "marker"]
 
 
 class Outcome(enum.Enum):

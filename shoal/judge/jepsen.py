@@ -120,8 +120,8 @@ def read_run_metadata(text: str, name: str) -> Any:
 
 
 def _with_phase_and_server(operation: Operation, event: Mapping[str, Any]) -> Operation:
-    if (phase := event.get("phase", "run")) not in get_args(Phase):
-        raise ValueError(f'"phase" is one of {", ".join(get_args(Phase))}')
+    if (phase := event.get("phase", "run")) not in get_args(Phase.__value__):
+        raise ValueError(f'"phase" is one of {", ".join(get_args(Phase.__value__))}')
     return replace(operation, phase=phase, server=escape_surrogates(str(event.get("node", ""))))
 
 

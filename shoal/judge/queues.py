@@ -143,7 +143,7 @@ def _pair_enqueues_with_dequeues(
         unanswered = sorted(enqueues[len(confirmed) :], key=lambda enqueue: enqueue.begin)
         needed = unanswered[: max(0, len(dequeues) - len(confirmed))]
         enqueues = sorted(confirmed + needed, key=lambda enqueue: enqueue.begin)
-    pairs = map(_EnqueueDequeuePair, enqueues, chain(dequeues, repeat(None)))
+    pairs = map(_EnqueueDequeuePair, enqueues, chain(dequeues, repeat(None)), strict=False)
     return [item for item in pairs if item.dequeue is not None or item.enqueue.outcome is Outcome.OK]
 
 

@@ -4,10 +4,10 @@ import enum
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from urllib.parse import unquote
 
-IsPublic: TypeAlias = Callable[[str], bool]
+type IsPublic = Callable[[str], bool]
 """Tells whether a text is an ordinary word, or the name of something in the user's project."""
 
 UNNAMED_LENGTH_MIN = 8

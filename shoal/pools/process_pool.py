@@ -20,12 +20,10 @@ from itertools import chain, cycle, islice
 from multiprocessing.process import BaseProcess
 from multiprocessing.queues import SimpleQueue
 from multiprocessing.util import Finalize
-from typing import TypeVar
 
 from shoal.machine import timeouts
 from shoal.node.errors import Failed
 
-Outcome = TypeVar("Outcome")
 AHEAD = 16
 """How many seeds per worker may be submitted ahead of the one that is yielded next."""
 AHEAD_ELSEWHERE = 1024
@@ -45,7 +43,7 @@ class _Worker:
     is_search_over = c_bool()
 
 
-def play_seeds(
+def play_seeds[Outcome](
     play: Callable[[int], Outcome],
     seeds: Iterable[int],
     processes: int = 0,
@@ -99,14 +97,14 @@ def _terminate(workers: Iterable[BaseProcess]) -> None:
         worker.terminate()
 
 
-def _play_unless_over(play: Callable[[int], Outcome], seed: int) -> Outcome:
+def _play_unless_over[Outcome](play: Callable[[int], Outcome], seed: int) -> Outcome:
     """Play a seed in a worker. The pool itself cannot cancel the seeds that it has queued for its workers."""
     if _Worker.is_search_over.value:
         raise CancelledError
     return play(seed)
 
 
-def play_seeds_on_dask(
+def play_seeds_on_dask[Outcome](
     machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
 ) -> Iterator[Outcome]:
     """Play seeds on a Dask cluster (dask_pool.py), and yield the outcomes in seed order."""
@@ -119,7 +117,7 @@ def assign_cpus(workers: int = 0) -> list[int]:
     return list(islice(cycle(allowed), workers or len(allowed)))
 
 
-def play_in_seed_order(
+def play_in_seed_order[Outcome](
     pool: Executor,
     play: Callable[[int], Outcome],
     seeds: Iterable[int],
@@ -142,7 +140,7 @@ def play_in_seed_order(
         yield outcome
 
 
-def _play_one_seed_at_a_time(play: Callable[[int], Outcome], seed: int) -> Outcome:
+def _play_one_seed_at_a_time[Outcome](play: Callable[[int], Outcome], seed: int) -> Outcome:
     """Call ``play(seed)`` under a lock, so that only one simulation at a time runs in this process.
 
     The lock is needed on Dask workers, which have several threads. All simulations in a process share one

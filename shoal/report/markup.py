@@ -6,7 +6,6 @@ tag("p", "a < b", cls="note")  ->  <p class="note">a &lt; b</p>
 from collections.abc import Iterable
 from html import escape
 from pathlib import Path
-from typing import TypeAlias
 
 from shoal.masking.known import known_secrets
 
@@ -22,7 +21,7 @@ class SafeHtml(str):
     __slots__ = ()
 
 
-Content: TypeAlias = "str | int | float | Iterable[Content] | None"
+type Content = "str | int | float | Iterable[Content] | None"
 
 
 def tag(name: str, /, *content: Content, **attributes: str | float | None) -> SafeHtml:

@@ -5,13 +5,13 @@ docs/reference/experiments/clients.md.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from shoal.scenario.results.stores import StoreResult, join_names
 
-Occasion: TypeAlias = Literal["crash", "power failure", "failover", "replacement", "other"]
-Settings: TypeAlias = Mapping[str, str]
-Rules: TypeAlias = Callable[[Settings, Collection[str]], Iterator[str]]
+type Occasion = Literal["crash", "power failure", "failover", "replacement", "other"]
+type Settings = Mapping[str, str]
+type Rules = Callable[[Settings, Collection[str]], Iterator[str]]
 _ON = ("true", "on", "yes", "1", "quorum")
 
 

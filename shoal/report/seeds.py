@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from shoal.judge.verdict import Verdict, Word
 
@@ -17,10 +17,7 @@ class HasVerdict(Protocol):
         """The run's verdict: passed, failed or undecided."""
 
 
-Run = TypeVar("Run", bound=HasVerdict)
-
-
-class VerdictTally(Generic[Run]):
+class VerdictTally[Run: HasVerdict]:
     """Counts how many runs passed, failed or were undecided, and keeps the run with the worst verdict."""
 
     def __init__(self, runs: Iterable[Run] = ()) -> None:

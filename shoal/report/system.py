@@ -6,7 +6,7 @@ plots include every operation in the run's result, without sampling.
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 import msgspec
 
@@ -23,8 +23,8 @@ from shoal.scenario.results.workload_result import KINDS, OperationResult, Workl
 from shoal.scenario.schema import model
 from shoal.scenario.schema.roles import PRIMARY, listed_candidates
 
-Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
-Point: TypeAlias = tuple[float, float | None, Mark, str, str, str]
+type Mark = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
+type Point = tuple[float, float | None, Mark, str, str, str]
 PHASES = {
     "first": " (the first read)",
     "run": "",

@@ -11,7 +11,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -50,7 +50,6 @@ from shoal.simulator.kernel.runtime import require_jail_support
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
-Value = TypeVar("Value")
 POLL_S = 0.1
 """The polling interval while a script waits for a condition."""
 SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
@@ -91,7 +90,7 @@ class ScriptSession:
         self._left_at = 0.0
         """When the script's last call returned. A live run observes nothing between calls."""
 
-    def wait_for(self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
+    def wait_for[Value](self, work: Awaitable[Value], *, ignores_crashes: bool = False) -> Value:
         """Run a coroutine on the swarm's event loop, and return its result.
 
         Raises RuntimeError if called from async code, or after the swarm has ended. It also raises the errors
@@ -132,7 +131,7 @@ class ScriptSession:
         """Set ``known_at``, because a container has just started."""
         self.known_at = self.testbed.now() + PROPAGATION_S + longest_round_trip_s(self.testbed.topology)
 
-    def poll(self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
+    def poll[Value](self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
         """Call ``look`` repeatedly until it returns a value other than None, and return that value.
 
         After ``timeout_s`` seconds, raise a TimeoutError whose message begins with ``problem``.

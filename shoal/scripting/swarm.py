@@ -3,7 +3,7 @@
 import os
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -18,7 +18,6 @@ from shoal.scripting.systems import ComposeAndTrafficMixin
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
-Value = TypeVar("Value")
 
 
 class Swarm(ComposeAndTrafficMixin):
@@ -66,7 +65,7 @@ class Swarm(ComposeAndTrafficMixin):
         self._session.poll(lambda: condition() or None, timeout_s, "the condition was still false")
         return self.now - begun
 
-    def wait_for(self, work: Awaitable[Value]) -> Value:
+    def wait_for[Value](self, work: Awaitable[Value]) -> Value:
         """Run a coroutine on the swarm's event loop, and return its result.
 
         This is for calling Shoal's internal async functions, whose API is not stable.

@@ -1,7 +1,7 @@
 """Defines the protocol for run results in a search, and confirms that a failed run repeats."""
 
 from collections.abc import Callable
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from msgspec.structs import replace
 
@@ -32,10 +32,7 @@ class SeededRun(Protocol):
         """
 
 
-RunT = TypeVar("RunT", bound=SeededRun)
-
-
-def confirm_by_replay(run: RunT, play_again: Callable[[], SeededRun]) -> RunT:
+def confirm_by_replay[RunT: SeededRun](run: RunT, play_again: Callable[[], SeededRun]) -> RunT:
     """Replay a failed run to check that it is reproducible.
 
     Return the run, with the first difference between the two logs, if any, in its field ``replay_differs``.

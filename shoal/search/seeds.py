@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Any, Generic
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import count_faults_on_working_system, describe_fault_timing
 from shoal.scenario.results.result import Result
 from shoal.search.failures import FailureSignature, bug_signature
-from shoal.search.runs import RunT, SeededRun
+from shoal.search.runs import SeededRun
 
 GROUPS_MAX = 20
 """The number of distinct failures at which a search ends, since it keeps a whole run for each failure."""
@@ -43,7 +43,7 @@ class SearchOptions:
 
 
 @dataclass(slots=True)
-class FailureGroup(Generic[RunT]):
+class FailureGroup[RunT: SeededRun]:
     """A group of runs that have failed in the same way. Runs are grouped by their first finding."""
 
     first: RunT
@@ -65,7 +65,7 @@ class FailureGroup(Generic[RunT]):
         return self.first.verdict.findings[0].sentence.partition("\n")[0]
 
 
-class SeedSearch(Generic[RunT]):
+class SeedSearch[RunT: SeededRun]:
     """Counts the runs of a search over seeds, groups their failures, and decides when to stop.
 
     ``planned`` is the number of seeds, or None if only the time budget limits the search.

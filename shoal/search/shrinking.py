@@ -28,16 +28,12 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
-from typing import Generic, TypeVar
 
 from shoal.judge.verdict import Finding
 from shoal.search.failures import signature
 
-Case = TypeVar("Case")
-Outcome = TypeVar("Outcome")
 
-
-class BaseShrinker(ABC, Generic[Case, Outcome]):
+class BaseShrinker[Case, Outcome](ABC):
     """The base class for reducing a failing test case to a smaller case that fails in the same way.
 
     It stops after ``runs_max`` runs, or after ``budget_s`` seconds of real time.

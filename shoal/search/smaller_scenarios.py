@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -40,9 +40,6 @@ SHORTEST_S = 0.001
 """No fault becomes shorter than this."""
 AT_THE_END = ("recovery", "traffic")
 """These failures show only at the end of a run."""
-
-
-Item = TypeVar("Item")
 
 
 class ScenarioShrinker(BaseShrinker[Scenario, Result]):
@@ -208,7 +205,7 @@ def drop_faults(scenario: Scenario, faults: Collection[int]) -> Scenario:
     return replace(without_faults(scenario, faults), lasts=Seconds(planned_duration_of(scenario)))
 
 
-def _minimal_failing_subset(
+def _minimal_failing_subset[Item](
     parts: Sequence[Item], scenario_with: Callable[[list[Item]], Scenario], fails: Callable[[Scenario], bool]
 ) -> list[Item]:
     """Return a minimal subset of ``parts`` with which the scenario still fails (delta debugging).

@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.kvstore.errors import StoreError, WriteOutcomeUnknown
 from shoal.kvstore.store import Store, WatchEventBatch
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.kvstore.wrapper import StoreWrapper
 from shoal.node.interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeUnreachable
 from shoal.scenario.worlds.exchanges import NodeRequestRecord
 
@@ -27,7 +27,7 @@ class NodeRequestTracer:
         self.report = report
         self._clock = clock
 
-    async def await_and_trace_request(
+    async def await_and_trace_request[Answer](
         self, to: str, verb: str, about: object, work: Awaitable[Answer]
     ) -> Answer:
         """Await the request ``work``, report it with its response or error, and return the response.
@@ -60,7 +60,7 @@ class TracingStore(StoreWrapper):
         self.name = name
         self._reporter = reporter
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         verb = operation.__name__

@@ -20,12 +20,11 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from contextvars import Context
 from heapq import heappop, heappush
-from typing import Any, TypeVar, TypeVarTuple
+from typing import Any, TypeVarTuple
 
 from shoal.node.interfaces import Timer
 from shoal.simulator.task_owner import NodeTaskContext, node_task_context_of
 
-Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
 
 EPOCH_S = 1_767_225_600.0
@@ -201,7 +200,7 @@ def _resolve_unless_cancelled(future: asyncio.Future[None]) -> None:
         future.set_result(None)
 
 
-def run(main: Coroutine[Any, Any, Result]) -> Result:
+def run[Result](main: Coroutine[Any, Any, Result]) -> Result:
     """Run a coroutine to its end in a new loop on virtual time. Raises Deadlock."""
     results: list[Result] = []
 

@@ -9,7 +9,6 @@ import zlib
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from functools import cache
-from typing import TypeAlias
 
 import msgspec
 
@@ -40,8 +39,8 @@ _fields = cache(msgspec.structs.fields)
 """Returns the fields of a step class. It is cached, since msgspec evaluates annotations at every call."""
 
 
-AtEnd: TypeAlias = Callable[[SimulatedTestbed], Awaitable[None]]
-Watch: TypeAlias = Callable[[World, SimulatedTestbed], Coroutine[None, None, None]]
+type AtEnd = Callable[[SimulatedTestbed], Awaitable[None]]
+type Watch = Callable[[World, SimulatedTestbed], Coroutine[None, None, None]]
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ from contextlib import asynccontextmanager
 from shoal.kvstore.live import WatchEventQueue
 from shoal.kvstore.memory import InMemoryEtcdClient
 from shoal.kvstore.store import CommitResult, PrefixSnapshot, WatchEventBatch
-from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
+from shoal.kvstore.wrapper import StoreWrapper
 from shoal.node.interfaces import Clock
 from shoal.node.state import keys
 from shoal.simulator.latencies import Timing
@@ -45,7 +45,7 @@ class DelayedStore(StoreWrapper):
         self._flush: asyncio.Event | None = None
         """Flushes the pending batch. It is set at each interval, and after this node's own commits."""
 
-    async def _call_wrapped_store(
+    async def _call_wrapped_store[Argument, Answer](
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         await self._sleep_one_way_latency()

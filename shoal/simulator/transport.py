@@ -16,7 +16,6 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import CABLE_PORT, DATA_PORT
@@ -30,7 +29,6 @@ DATAGRAM_OVERHEAD_BYTES = 768
 """What Linux adds to the size of a short datagram in a socket buffer (struct sk_buff and its rounding)."""
 PORTS = {Channel.DATA: DATA_PORT, Channel.CABLE: CABLE_PORT}
 
-Answer = TypeVar("Answer")
 Receive = Callable[[Channel, str, bytes], None]
 Tap = Callable[[Channel, str, str, bytes], None]
 """A callback for every datagram that is sent: (channel, source, destination, datagram)."""
@@ -334,7 +332,7 @@ def _strip_port(address: str) -> str:
     return address.rpartition(":")[0] or address
 
 
-async def _await_unless_node_lost(node: NodeTransportState, answer: Awaitable[Answer]) -> Answer:
+async def _await_unless_node_lost[Answer](node: NodeTransportState, answer: Awaitable[Answer]) -> Answer:
     """Await the next part of a streamed response. Raises NodeUnreachable if the node goes down meanwhile."""
     waiting = asyncio.ensure_future(answer)
     lost = asyncio.ensure_future(node.lost.wait())

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -38,8 +38,6 @@ from shoal.simulator.stub_gaps import MissingStubFeatureTracker, StubOnlyRuntime
 from shoal.simulator.swarm_stores import GIVEN, SimulatedSwarmStoreProvider, SwarmStoreRegistry
 from shoal.simulator.task_owner import NodeTaskContext, new_node_task_context, node_task_context_of
 from shoal.simulator.transport import SimulatedUnderlay, Transport
-
-Result = TypeVar("Result")
 
 LARGE = 40
 """Above this number of nodes, watch events are delivered in batches (store.py)."""
@@ -268,11 +266,15 @@ class World:
         """The sites and links of the hosts, if they have any."""
         return next(iter(self.hosts.values())).config.topology
 
-    def start_task_on_node(self, name: str, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+    def start_task_on_node[Result](
+        self, name: str, work: Coroutine[Any, Any, Result]
+    ) -> asyncio.Task[Result]:
         """Start a coroutine as an asyncio task of the node ``name``. Freezing the node suspends the task."""
         return self._start_task(self.running_node(name).owner, work)
 
-    def _start_task(self, owner: NodeTaskContext, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
+    def _start_task[Result](
+        self, owner: NodeTaskContext, work: Coroutine[Any, Any, Result]
+    ) -> asyncio.Task[Result]:
         return owner.context.run(self.loop.create_task, work)
 
     async def stop(self, name: str) -> None:

@@ -1,12 +1,12 @@
 """Defines what `shoal try` has learned: its findings, and how each kind of call behaves under faults."""
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
 from shoal.judge.verdict import Line
 
-Severity: TypeAlias = Literal["error", "warning"]
+type Severity = Literal["error", "warning"]
 
 
 class ShownCall(msgspec.Struct, frozen=True, kw_only=True):

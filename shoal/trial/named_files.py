@@ -11,7 +11,6 @@ from collections import defaultdict, deque
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeAlias
 
 from shoal.masking.files import CannotMask, mask_file
 from shoal.masking.known import known_secrets
@@ -31,7 +30,7 @@ CLOCK_STEP_S = 2.0
 """The coarsest file times, which are those of FAT."""
 _WORD = re.compile(r"""[^\s'"`()<>\[\],;:=]+""")
 _QUOTED = re.compile(r"""(['"`])(.+?)\1""")
-Contents: TypeAlias = dict[Path, bytes | None]
+type Contents = dict[Path, bytes | None]
 """What files held after a run; None for a file beyond the limits."""
 
 

@@ -2,14 +2,14 @@
 
 import math
 from dataclasses import dataclass
-from typing import Literal, Protocol, TypeAlias
+from typing import Literal, Protocol
 
 from shoal.scenario.schema.background import SETTLE_S
 from shoal.scenario.schema.saved_finding import OUTAGE_S, SavedFinding
 from shoal.trial.findings import TryFinding
 from shoal.trial.result import ExperimentResultRow
 
-FailOn: TypeAlias = Literal["broken", "warnings", "hangs", "fails"]
+type FailOn = Literal["broken", "warnings", "hangs", "fails"]
 START_FACTOR = 4
 COPIES = 5
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from shoal.cluster.calls.entries import Call, Link
 from shoal.judge.verdict import Line
@@ -310,7 +310,7 @@ class StoppedDuringRequest:
     control: OpenRequest
 
 
-Observation: TypeAlias = (
+type Observation = (
     NotMet
     | BrokenOff
     | KnownCause
@@ -339,7 +339,6 @@ Observation: TypeAlias = (
     | IdleConnectionsDropped
     | StoppedDuringRequest
 )
-Seen = TypeVar("Seen", bound=Observation)
 
 
 class OwnRestart(NamedTuple):
@@ -391,6 +390,6 @@ class ExperimentRecord:
             after_arrival=[fault for fault, name in names if name in ("lose-reply", "hold-reply")],
         )
 
-    def all_of(self, kind: type[Seen]) -> list[Seen]:
+    def all_of[Seen: Observation](self, kind: type[Seen]) -> list[Seen]:
         """Return the observations of one kind."""
         return [seen for seen in self.observations if isinstance(seen, kind)]

@@ -1,6 +1,6 @@
 """Defines the result of `shoal try`: findings, call graph, and a row for each experiment."""
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -11,7 +11,7 @@ from shoal.trial.labels import for_display
 TESTS = "(tests)"
 """The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
 
-Effect: TypeAlias = Literal[
+type Effect = Literal[
     "unaffected",
     "recovers",
     "not checked",

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import aclosing
 from random import Random
-from typing import TypeVar
 
 import pytest
 
@@ -14,15 +13,13 @@ from shoal.kvstore.store import Delete, KeyChangeEvent, KeyValue, Put, Store, Tr
 from tests.support.store_benches import Bench
 from tests.support.waiting import TIMEOUT_S
 
-Item = TypeVar("Item")
-
 
 async def commit(store: Store, *operations: Put | Delete) -> int:
     """The revision of a transaction that compares nothing."""
     return (await store.commit(Transaction(operations=operations))).revision
 
 
-async def take(source: AsyncIterator[Item], count: int) -> list[Item]:
+async def take[Item](source: AsyncIterator[Item], count: int) -> list[Item]:
     """The next few things that come."""
     async with asyncio.timeout(TIMEOUT_S):
         return [await anext(source) for _ in range(count)]

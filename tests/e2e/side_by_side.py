@@ -7,22 +7,19 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
-from typing import TypeVar
 
 import pytest
 
 AT_ONCE = 3
 """With more, two slow cores answer later than scenarios expect. So these tests have the marker `alone`."""
 
-Play = TypeVar("Play")
-Outcome = TypeVar("Outcome")
 Environment = dict[str, str]
 """Of the processes that the work starts. pytest writes into its own before each test, and a process that
 inherits it in that moment does not start ("Bad address")."""
 
 
 @contextmanager
-def side_by_side(
+def side_by_side[Play, Outcome](
     request: pytest.FixtureRequest, parameter: str, do: Callable[[Play, Environment], Outcome]
 ) -> Iterator[dict[Play, Future[Outcome]]]:
     """Do it for every value that a parameter has in the chosen tests of this module."""

@@ -7,7 +7,7 @@ gets a mark, and the connection is followed at its callee's port, like any other
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ...datapath.counters import Counters
 from ...datapath.segment import Port
@@ -26,7 +26,7 @@ class Owners(NamedTuple):
     """Whether a connection over the loopback is meant for the container's own programs."""
 
 
-FindOwners: TypeAlias = Callable[[TcpHeaderFields, Callable[[Owners], None]], None]
+type FindOwners = Callable[[TcpHeaderFields, Callable[[Owners], None]], None]
 """Takes a SYN, and calls its second argument with the answer, at once or later."""
 
 

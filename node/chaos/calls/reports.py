@@ -1,13 +1,13 @@
 """Defines what a node reports about connections. shoal/cluster/calls/call_log.py makes a log of it."""
 
-from typing import Any, TypeAlias, get_args
+from typing import Any, get_args
 
 import msgspec
 
 from ...calls.events import CallEvent, ReplyEnded
 from ...model.call_protocols import CallProtocol
 
-_EVENT_TYPES: tuple[Any, ...] = get_args(CallEvent)
+_EVENT_TYPES: tuple[Any, ...] = get_args(CallEvent.__value__)
 
 
 class _Report(msgspec.Struct, frozen=True, tag=True, array_like=True, gc=False):
@@ -87,4 +87,4 @@ class Missed(_Report, frozen=True):
     """The node has lost track of a connection."""
 
 
-Report: TypeAlias = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed | Withheld
+type Report = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed | Withheld

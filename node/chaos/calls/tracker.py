@@ -10,7 +10,6 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -38,9 +37,9 @@ IGNORED_MAX = 32_768
 EPHEMERAL_PORT_MIN = 32_768
 _CLOSING = tcp.FIN | tcp.RST
 
-Key: TypeAlias = tuple[Port, End, End]
+type Key = tuple[Port, End, End]
 """A port, the end of its container, and the other end."""
-Reader: TypeAlias = Callable[[Report], None]
+type Reader = Callable[[Report], None]
 
 
 class CallReaders:

@@ -5,19 +5,19 @@ loss or NAT. It exists only if both the sending and the receiving node permit it
 """
 
 from collections.abc import Mapping
-from typing import Annotated, Any, TypeAlias
+from typing import Annotated, Any
 
 import msgspec
 
 PAIRS_MAX = 65_536
 """Limit for the whole cluster. The frames of further pairs pass the switchboards."""
 
-Mac: TypeAlias = Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{2}(:[0-9a-f]{2}){5}$")]
-Address: TypeAlias = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,3}(\.[0-9]{1,3}){3}$")]
-Short: TypeAlias = Annotated[int, msgspec.Meta(ge=0, lt=1 << 16)]
-Interface: TypeAlias = Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
+type Mac = Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{2}(:[0-9a-f]{2}){5}$")]
+type Address = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,3}(\.[0-9]{1,3}){3}$")]
+type Short = Annotated[int, msgspec.Meta(ge=0, lt=1 << 16)]
+type Interface = Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
 """An interface index in the fast path's network namespace."""
-Pairs: TypeAlias = Mapping[tuple[int, str], int]
+type Pairs = Mapping[tuple[int, str], int]
 """Maps (source interface, destination MAC address) to the interface that receives the frames."""
 
 

@@ -9,7 +9,7 @@ pairs.py computes the entries without loss or NAT.
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from .chains import Chain, ChainFinder, Passage, Step
 from .pairs import PAIRS_MAX, ForwardingRequest, Loss, TcpPeer, flow_name
@@ -22,9 +22,9 @@ SERVERS_MAX = 2048
 Each server takes two chains and two marks. The connections to further ports pass the switchboard.
 """
 
-Pair: TypeAlias = tuple[int, str]
+type Pair = tuple[int, str]
 """Source interface and destination MAC address."""
-Flow: TypeAlias = tuple[int, str, str, int, int]
+type Flow = tuple[int, str, str, int, int]
 """Source interface, source and destination address, source and destination port."""
 
 
@@ -55,7 +55,7 @@ class FastPathEntry(NamedTuple):
     """The old values of the rewritten fields. They keep two flows from becoming identical in nat.py."""
 
 
-Ways: TypeAlias = Mapping[Pair | Flow, FastPathEntry]
+type Ways = Mapping[Pair | Flow, FastPathEntry]
 
 
 class PortServer(NamedTuple):

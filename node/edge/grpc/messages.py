@@ -7,7 +7,7 @@ that parameter's default value.
 from collections.abc import Mapping, MutableSequence
 from dataclasses import MISSING, fields
 from enum import StrEnum
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -27,9 +27,6 @@ from ...rpc.v1 import chaos_pb2
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...state.codec import decode, encode
 
-Record = TypeVar("Record", bound=msgspec.Struct)
-Member = TypeVar("Member", bound=StrEnum)
-
 _KINDS: dict[str, type[Kind]] = {
     field.name: KINDS[type(getattr(chaos_pb2.Fault(), field.name)).__name__]
     for field in chaos_pb2.Fault.DESCRIPTOR.oneofs_by_name["kind"].fields
@@ -48,7 +45,7 @@ def struct_to_protobuf(kind: Any, record: msgspec.Struct, **others: Any) -> Any:
     return kind(**(msgspec.to_builtins(record, builtin_types=(bytes,)) | others))
 
 
-def protobuf_to_struct(kind: type[Record], message: Any, **others: Any) -> Record:
+def protobuf_to_struct[Record: msgspec.Struct](kind: type[Record], message: Any, **others: Any) -> Record:
     """Convert a protobuf message to a Struct of the class ``kind``; unset fields keep their defaults."""
     return msgspec.convert(_fields_as_dict(message) | others, prepared(kind))
 
@@ -264,7 +261,7 @@ def _enum_number(member: StrEnum) -> Any:
     return _ENUMS[type(member)].Value(f"{type(member).__name__.upper()}_{member.name}")
 
 
-def _enum_member(kind: type[Member], number: int) -> Member:
+def _enum_member[Member: StrEnum](kind: type[Member], number: int) -> Member:
     """Return the enum member with this protobuf number. Raises InvalidParameter."""
     for member in kind:
         if _enum_number(member) == number:

@@ -137,7 +137,7 @@ def _image_name(entry: Descriptor) -> str:
     return annotations.get(FULL_NAME) or (reference if ":" in reference or "/" in reference else "")
 
 
-def _decode(data: bytes, name: str, kind: type[go_json.T]) -> go_json.T:
+def _decode[T](data: bytes, name: str, kind: type[T]) -> T:
     try:
         return go_json.decode(data, kind)
     except msgspec.DecodeError as error:

@@ -8,7 +8,6 @@ import math
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from datetime import UTC
-from typing import TypeVar
 
 import aiohttp
 
@@ -33,8 +32,6 @@ STALL_S = 20.0
 NOTICE_S = 5.0
 """The interval of the messages about a silent server."""
 
-T = TypeVar("T")
-
 
 async def discard_progress_message(_text: str) -> None:
     """Discard a progress message, for operations that have no progress stream."""
@@ -44,7 +41,7 @@ class NoResponseError(aiohttp.ClientError):
     """A server has not begun to respond within the timeout. Such a request is not retried."""
 
 
-async def call_with_retries(
+async def call_with_retries[T](
     attempt: Callable[[], Awaitable[T]], notify: Notify, done_bytes: Callable[[], int] = lambda: 0
 ) -> T:
     """Call ``attempt``, and retry with exponential backoff after temporary network failures.

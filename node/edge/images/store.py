@@ -24,7 +24,6 @@ import secrets
 import stat
 from collections.abc import Collection, Iterator
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -42,8 +41,6 @@ DOCUMENTS_MAX = 1_000
 USES_MAX = 500
 """Each use is a small file. Beyond this number, the oldest use no longer protects its layers."""
 KINDS = ("layer", "download", "mount")
-
-Entry = TypeVar("Entry", bound=msgspec.Struct)
 
 
 class StoredLayer(msgspec.Struct, frozen=True):
@@ -296,7 +293,9 @@ def _read_store_file(file: Path) -> bytes:
         raise NewerFormatError(str(error)) from None
 
 
-def _read_cache_entries(folder: Path, kind: type[Entry]) -> Iterator[tuple[Entry, float]]:
+def _read_cache_entries[Entry: msgspec.Struct](
+    folder: Path, kind: type[Entry]
+) -> Iterator[tuple[Entry, float]]:
     """Yield each entry of a cache with the Unix time at which it was written."""
     for file in folder.iterdir():
         with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):  # another host may be writing it

@@ -22,7 +22,7 @@ from ...model.image import Layer
 from ..builtin_images.root_trees import MountableRootFileSystem
 from ..keeper.layer_requests import LayerRequestHandlers
 from ..keeper.machine_folders import unchanged_folders
-from ..keeper.messages import P, Request, T
+from ..keeper.messages import Request
 from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..oci.streams import write_input
@@ -79,14 +79,16 @@ class ImageOperationWorkspace:
         names = (folder.name for folder in self._locks if folder.parent == self.store.root)
         return [name.replace("layer-", "sha256:") for name in names if name.startswith("layer-")]
 
-    async def run_keeper_request(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run_keeper_request[**P, T](
+        self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs
+    ) -> T:
         """Send a request to the keeper, and wait for the result without a timeout.
 
         The request runs to its end even if the calling task is cancelled.
         """
         return (await asyncio.shield(self._start_keeper_request(request, (), *args, **kwargs)))[0]
 
-    def _start_keeper_request(
+    def _start_keeper_request[**P, T](
         self, request: Request[T, P], fds: Sequence[int], /, *args: P.args, **kwargs: P.kwargs
     ) -> asyncio.Task[tuple[T, list[int]]]:
         task = asyncio.create_task(self._keeper.call_with_descriptors(request, fds, None, *args, **kwargs))

@@ -8,7 +8,7 @@ import os
 import socket
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from shoal.linux import syscalls
 
@@ -17,12 +17,9 @@ FILES_MAX = 64
 """File descriptors that one message may carry."""
 _IN_FILE = b"file"
 
-T = TypeVar("T")
-P = ParamSpec("P")
-
 
 @dataclass(slots=True)
-class ReplySender(Generic[T]):
+class ReplySender[T]:
     """The handle with which a keeper's request handler sends its response to the node, at once or later.
 
     ``T`` is the type of the request's result.
@@ -38,7 +35,7 @@ class ReplySender(Generic[T]):
         self.transmit({"result": result}, fds)
 
 
-Request = Callable[Concatenate[Any, ReplySender[T], P], None]
+type Request[T, **P] = Callable[Concatenate[Any, ReplySender[T], P], None]
 """A method in requests.py or layer_requests.py. Clients pass it, so that mypy checks arguments and result."""
 
 

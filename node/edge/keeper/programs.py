@@ -23,7 +23,7 @@ from shoal.machine import timeouts
 from . import control_groups, crun_state, messages
 from .files import PLACE
 from .id_watch import MissingIdWatcher
-from .messages import ReplySender, T
+from .messages import ReplySender
 
 UNKNOWN_EXITS_MAX = 100
 """Exit codes kept for processes that exited before their PID was known; usually there are none."""
@@ -107,7 +107,7 @@ class ContainerProcessManager:
     def _crun_command(self, name: str) -> list[str]:
         return ["crun", self._cgroup_flag, "--root", crun_state.root_for(name)]
 
-    def run_in_child(self, work: Callable[[], T], reply: ReplySender[T]) -> None:
+    def run_in_child[T](self, work: Callable[[], T], reply: ReplySender[T]) -> None:
         """Run ``work`` in a child process, and reply with its result or its exception."""
         results = syscalls.memfd_create("results")
         process = os.fork()

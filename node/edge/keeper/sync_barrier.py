@@ -6,14 +6,12 @@ A program that writes a file and then sends a message expects the receiver to fi
 import contextlib
 import socket
 from collections.abc import Callable
-from typing import TypeVar
 
 from shoal.machine import timeouts
 
 SYNC_SOCKET = "sync.sock"
 """Lies in the directory of a cluster while an experiment has private copies."""
 WAIT_S = 30.0
-Result = TypeVar("Result")
 
 
 def wait_for_folder_sync(path: str) -> None:
@@ -26,7 +24,7 @@ def wait_for_folder_sync(path: str) -> None:
         connection.recv(1)
 
 
-def call_with_folders_in_step(path: str, call: Callable[[], Result]) -> Result:
+def call_with_folders_in_step[Result](path: str, call: Callable[[], Result]) -> Result:
     """Make a call that finds all files written before it, and whose own files are there when it returns."""
     wait_for_folder_sync(path)
     result = call()

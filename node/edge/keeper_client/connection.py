@@ -14,7 +14,7 @@ from shoal.machine import timeouts
 from ...errors import Failed, TimedOut
 from ...model.status import FastPathStatus
 from ..keeper import messages
-from ..keeper.messages import P, Request, T
+from ..keeper.messages import Request
 from . import start as keeper_start
 
 if TYPE_CHECKING:  # callers that only delete files need not import the packet code
@@ -92,7 +92,7 @@ class KeeperClient:
         connection = await keeper_start.start_in_fast_path_namespaces(directory, fast_path)
         return None if connection is None else cls(connection, fast_path.remedy)
 
-    async def run_request(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def run_request[**P, T](self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Run a request in the keeper, and return its result. Raises KeeperError.
 
         ``request`` is the keeper's handler method, such as ``FileRequestHandlers.delete``.
@@ -100,7 +100,7 @@ class KeeperClient:
         """
         return (await self.call_with_descriptors(request, (), ANSWER_S, *args, **kwargs))[0]
 
-    async def call_with_descriptors(
+    async def call_with_descriptors[**P, T](
         self,
         request: Request[T, P],
         fds: Sequence[int],
@@ -132,7 +132,9 @@ class KeeperClient:
             raise KeeperError(answer["error"], answer.get("errno"))
         return cast(T, answer.get("result")), opened
 
-    def send_without_waiting(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+    def send_without_waiting[**P, T](
+        self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs
+    ) -> None:
         """Send a request to the keeper without waiting for a result. Requests arrive in the order sent."""
         self._send_message({"do": request.__name__, "number": 0, "args": args, "kwargs": kwargs}, ())
 

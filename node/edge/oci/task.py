@@ -30,7 +30,7 @@ from ...runtime.environment import environment_for_exec
 from ...runtime.runtime import NotExecutable, describe_chdir_failure
 from ...runtime.users import User
 from ...tasks import start_task
-from ..keeper.messages import P, ReplySender, Request
+from ..keeper.messages import ReplySender, Request
 from ..keeper.own_id import ROOT_STAND_IN, of_container
 from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
@@ -86,7 +86,7 @@ class RealContainerProcess:
         """Set on the host network. It is HostNetworkAdmins.prepare, from the argument ``console`` on."""
         self._audit: Audit | None = None
 
-    async def start_program(
+    async def start_program[**P](
         self,
         request: Callable[Concatenate[Any, ReplySender[int], str, bool, P], None],
         console: Console,
@@ -181,7 +181,7 @@ class RealContainerProcess:
         self.paused = False
         self._notify_keeper(ProgramRequestHandlers.resume, self.pid)
 
-    def _notify_keeper(self, request: Request[None, P], /, *args: P.args, **kwargs: P.kwargs) -> None:
+    def _notify_keeper[**P](self, request: Request[None, P], /, *args: P.args, **kwargs: P.kwargs) -> None:
         with contextlib.suppress(KeeperError):  # then the program has ended, too
             self._keeper.send_without_waiting(request, *args, **kwargs)
 

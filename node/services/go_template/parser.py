@@ -5,7 +5,6 @@ import re
 from collections import ChainMap
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 from .printing import ESCAPES, go_quote
 from .tokens import TemplateError, Token, tokenize
@@ -34,7 +33,7 @@ class Operand:
     fields: tuple[str, ...] = ()
 
 
-Command: TypeAlias = tuple[Operand, ...]
+type Command = tuple[Operand, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +59,7 @@ class ControlAction:
     """The template to call."""
 
 
-Nodes: TypeAlias = tuple[str | Pipeline | ControlAction, ...]
+type Nodes = tuple[str | Pipeline | ControlAction, ...]
 
 
 def format_command(command: Command) -> str:

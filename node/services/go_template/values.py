@@ -5,7 +5,6 @@ A Go string is represented as a Python str. Bytes that are not valid UTF-8 are k
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TypeAlias
 
 TEXT_MAX = 4 * 1024 * 1024
 """The most characters in the result of a template, and in each of its values."""
@@ -24,7 +23,7 @@ class GoUint8(int):
     """Go's uint8, which `index` returns for a string."""
 
 
-Value: TypeAlias = str | bool | int | float | Mapping[str, str] | Struct | None
+type Value = str | bool | int | float | Mapping[str, str] | Struct | None
 _NAMES: Mapping[type, str] = {str: "string", bool: "bool", int: "int", float: "float64", GoUint8: "uint8"}
 
 

@@ -7,7 +7,7 @@ early_drop and gc_worker in net/netfilter/nf_conntrack_core.c).
 
 from collections.abc import Callable
 from operator import attrgetter
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 CONNECTIONS_MAX = 32_768
 SHARE = 8
@@ -43,10 +43,7 @@ class Connection(Protocol):
         """Whether this is a TCP connection that has been established, and is not closing yet."""
 
 
-Entry = TypeVar("Entry", bound=Connection)
-
-
-class NatTableQuota(Generic[Entry]):
+class NatTableQuota[Entry: Connection]:
     """Limits each client's share of a NAT table, and evicts connections to make room.
 
     The callback ``end`` evicts a connection: it must remove it from the table, and call this object's

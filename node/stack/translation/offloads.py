@@ -4,7 +4,7 @@ The translator still sees every SYN, FIN and RST of such an "offloaded" connecti
 """
 
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 OFFLOAD_AFTER = 8
 """The number of packets after which an established connection is offloaded.
@@ -29,10 +29,7 @@ class Countable(Protocol):
     """Counts up to OFFLOAD_AFTER."""
 
 
-Connection = TypeVar("Connection", bound=Countable)
-
-
-class OffloadedConnections(Generic[Connection]):
+class OffloadedConnections[Connection: Countable]:
     """Holds a translator's offloaded connections. ``is_eligible`` is asked once a connection is busy."""
 
     def __init__(self, is_eligible: Callable[[Connection], bool] = lambda connection: True) -> None:

@@ -6,14 +6,14 @@ The log shows what the caller has seen, so it includes the effects of faults. An
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from shoal.node.calls.events import ReplyEnded
 from shoal.node.calls.protocols import traits_of
 from shoal.node.calls.traits import ProtocolTraits
 from shoal.node.model.call_protocols import CallProtocol, Repeat, ReplyClass
 
-CallOutcome: TypeAlias = ReplyClass | Literal["pending", "abandoned", "broken"]
+type CallOutcome = ReplyClass | Literal["pending", "abandoned", "broken"]
 """With "abandoned", the caller has closed the connection or cancelled the call before any reply. With
 "broken", the callee or a fault has done so."""
 ANSWERED = ("ok", "refused", "failed")

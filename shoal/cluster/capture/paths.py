@@ -12,7 +12,6 @@ On such a way, a packet is known by its PacketId, and repetitions by their order
 from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
 
 from msgspec.structs import replace
 
@@ -26,10 +25,9 @@ from shoal.node.wire import ethernet, ip, ipv4, udp
 ROW_MAX = 12
 """The most entries under one key of a table, such as the hops of one connection at one sandbox."""
 FOLLOWING_MAX = 1024
-Entry = TypeVar("Entry")
 
 
-class _Table(Generic[Entry]):
+class _Table[Entry]:
     """Keeps the latest entries under the most recently written keys."""
 
     def __init__(self, keys_max: int) -> None:

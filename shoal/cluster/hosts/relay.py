@@ -79,11 +79,9 @@ Serve = Callable[[Stream], Awaitable[None]]
 
 async def handle_connection(serve: Serve, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Serve a new connection of an asyncio server, and close it."""
-    with contextlib.closing(Stream(reader, writer)) as client:
-        try:
-            await serve(client)
-        except* OSError:
-            pass  # one side has failed, and the other one sees its connection close
+    # If one side fails, the other one sees its connection close.
+    with contextlib.closing(Stream(reader, writer)) as client, contextlib.suppress(OSError):
+        await serve(client)
 
 
 def tls_protocol_factory(context: ssl.SSLContext, serve: Serve) -> Callable[[], asyncio.Protocol]:

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from shoal.cluster.live.etcd_binary import EtcdFailed
 
@@ -17,7 +16,7 @@ PAUSE_S_MAX = 4.0
 STEADY_S = 30.0
 """After a child has run for this long, its next pause is the shortest again."""
 
-Starters: TypeAlias = Mapping[str, Callable[[], None]]
+type Starters = Mapping[str, Callable[[], None]]
 """The function that starts each child, by the child's name. It may raise EtcdFailed or OSError."""
 
 

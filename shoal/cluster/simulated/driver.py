@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from shoal.cluster.simulated.exchange import READS, Output, StreamControlSignal, TimeAdvanceUrgency
 from shoal.cluster.simulated.recording import Ask, InitialState, Input, Leave, Mark, Timed
@@ -30,7 +30,6 @@ STRIDE_S = 1.0
 """The step size at full speed. Other clients are served between steps."""
 PAUSE_S = 5.0
 """Real seconds without input after which a client that could send another request counts as waiting."""
-Result = TypeVar("Result")
 
 
 class SimulationDriver:
@@ -74,7 +73,7 @@ class SimulationDriver:
         for client in list(self.simulation.exchanges):  # clients left over from the replay
             self.call_in_simulation(self.simulation.apply_input, Leave(client))
 
-    def call_in_simulation(
+    def call_in_simulation[Result](
         self, work: Callable[..., Result], *arguments: Any, is_command: bool = False
     ) -> Result:
         """Call ``work`` in the simulation's thread, and return its result.

@@ -11,7 +11,7 @@ import shlex
 from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -46,7 +46,6 @@ from shoal.simulator.world import World
 
 HURRY_S_MAX = 120.0
 """After this many virtual seconds, stop fast-forwarding for a request: it may never get a response."""
-Result = TypeVar("Result")
 
 
 class WarnOnlyPortPublisher(NullPortPublisher):
@@ -158,7 +157,7 @@ class Simulation:
                 most = max(most, TimeAdvanceUrgency.PROGRAM if is_late else demand)
         return most
 
-    def run_coroutine(self, work: Coroutine[Any, Any, Result]) -> Result:
+    def run_coroutine[Result](self, work: Coroutine[Any, Any, Result]) -> Result:
         """Run a coroutine to completion inside the simulation, advancing virtual time as far as needed."""
         task = self._runner.get_loop().create_task(work)
         self._loop.run_until(float("inf"), task.done)

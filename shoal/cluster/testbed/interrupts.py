@@ -8,11 +8,9 @@ import time
 from collections.abc import Coroutine
 from contextlib import suppress
 from types import FrameType
-from typing import TypeVar
 
 from shoal.cluster.processes import ignore_interrupts
 
-Outcome = TypeVar("Outcome")
 INSIST_S = 10.0
 """For this long after a Ctrl-C, further ones only repeat its cancellation, so the run reaches its cleanup.
 
@@ -20,7 +18,7 @@ A later Ctrl-C raises KeyboardInterrupt at once, which is the way out of a block
 """
 
 
-def run_until_interrupt(work: Coroutine[None, None, Outcome]) -> Outcome:
+def run_until_interrupt[Outcome](work: Coroutine[None, None, Outcome]) -> Outcome:
     """Run a coroutine in a new event loop; on a signal, cancel it and raise KeyboardInterrupt.
 
     That applies to Ctrl-C, and also to SIGTERM and SIGHUP if the process has Python handlers for them.
@@ -50,7 +48,7 @@ def run_until_interrupt(work: Coroutine[None, None, Outcome]) -> Outcome:
             signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def _cancel_on_ctrl_c(task: asyncio.Task[Outcome]) -> None:
+def _cancel_on_ctrl_c[Outcome](task: asyncio.Task[Outcome]) -> None:
     """Replace asyncio's handler of SIGINT, which would raise KeyboardInterrupt at the second Ctrl-C."""
     insist_at = math.inf
 
@@ -65,7 +63,7 @@ def _cancel_on_ctrl_c(task: asyncio.Task[Outcome]) -> None:
     signal.signal(signal.SIGINT, handle)
 
 
-async def await_uninterrupted(cleanup: Coroutine[None, None, Outcome]) -> Outcome:
+async def await_uninterrupted[Outcome](cleanup: Coroutine[None, None, Outcome]) -> Outcome:
     """Await a cleanup, and discard each Ctrl-C and cancellation that comes meanwhile."""
     with ignore_interrupts():
         task = asyncio.create_task(cleanup)

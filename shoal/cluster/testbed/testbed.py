@@ -12,7 +12,6 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import TracebackType
-from typing import TypeVar
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import EngineApiError, EngineClient, timeout_of_stop
@@ -55,8 +54,6 @@ from shoal.scenario.worlds.transcript import ContainerOutput
 
 REQUESTS_MAX = 200
 """The limit on concurrent requests; each takes a thread."""
-
-Result = TypeVar("Result")
 
 
 class LiveTestbed:
@@ -237,7 +234,7 @@ class LiveTestbed:
             await self._run_serially_in_thread(lambda: [self.hosts[node].power.resume() for node in held])
             raise
 
-    async def _run_serially_in_thread(self, work: Callable[[], Result]) -> Result:
+    async def _run_serially_in_thread[Result](self, work: Callable[[], Result]) -> Result:
         """Run ``work`` on a single worker thread, so that calls never overlap, even if a caller is cancelled.
 
         This matters when a scenario is interrupted while it freezes a node. If the cleanup resumed the node

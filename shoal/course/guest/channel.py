@@ -2,7 +2,6 @@
 
 import pickle
 from collections.abc import Iterable, Sequence
-from typing import TypeVar
 
 import msgspec
 
@@ -16,7 +15,6 @@ from shoal.scenario.worlds.testbed import Unsupported
 
 MESSAGE_BYTES_MAX = 8 << 20
 """A submission may have taken over its guest, and must not fill the grader's memory with a reply."""
-Reply = TypeVar("Reply")
 
 
 class GuestFailed(Exception):
@@ -29,7 +27,7 @@ def hand_over(machine: GuestMachine, module: str, shared: Sequence[str]) -> None
     machine.queue_message(Serve(module, tuple(shared)))
 
 
-def ask(machine: GuestMachine, request: object, kind: type[Reply]) -> Reply:
+def ask[Reply](machine: GuestMachine, request: object, kind: type[Reply]) -> Reply:
     """Send a request, and wait for its reply. Raises GuestFailed."""
     machine.queue_message(Data(pickle.dumps(request)))
     try:

@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import islice
 from threading import Event
-from typing import TypeVar
 
 from shoal.course import shell
 from shoal.course.checks.cluster_checks import outcome_given_gaps
@@ -31,7 +30,6 @@ from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario
 
 NOT_BUILT = "Your image cannot be built."
-Reply = TypeVar("Reply")
 
 
 class ImageGrader:
@@ -202,7 +200,7 @@ class ImageGrader:
         channel.hand_over(machine, f"{__package__}.in_guest", boot.shared)
         return channel.ask(machine, BuildImages(setup, self._lab.submitted_images), Built)
 
-    def _play(self, request: RunTests | PlayCondition, seed: int, kind: type[Reply]) -> Reply:
+    def _play[Reply](self, request: RunTests | PlayCondition, seed: int, kind: type[Reply]) -> Reply:
         """Play a request on the freshly built images. A new guest gives the same run as the snapshot."""
         try:
             if self._machine is None:

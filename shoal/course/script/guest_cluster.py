@@ -1,7 +1,6 @@
 """Operates a lab's cluster in a guest kernel. Written answers and points stay outside the guest."""
 
 from dataclasses import replace
-from typing import TypeVar
 
 from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.checks.cluster_checks import outcome_given_gaps
@@ -14,8 +13,6 @@ from shoal.course.shell import outdated_clients
 from shoal.guest.machine import GuestMachine
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
-
-Reply = TypeVar("Reply")
 
 
 class GuestLabCluster:
@@ -48,7 +45,7 @@ class GuestLabCluster:
             gaps = ()
         return outcome_given_gaps(gaps, condition, checked.verdict)._replace(look=checked.look)
 
-    def _ask(self, request: GuestSetup | Condition, kind: type[Reply]) -> Reply | None:
+    def _ask[Reply](self, request: GuestSetup | Condition, kind: type[Reply]) -> Reply | None:
         if self._trouble:
             return None
         try:

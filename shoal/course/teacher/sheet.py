@@ -10,7 +10,7 @@ import io
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from shoal.node.text import decode_text
 
@@ -19,7 +19,7 @@ KEYS = ("folder", "student")
 DELIMITERS = ",;\t"
 WINDOWS = "cp1252"
 
-Column: TypeAlias = tuple[str, int]
+type Column = tuple[str, int]
 """A heading, and how many earlier columns have it, too. A check can have any name, even "points"."""
 FOLDER: Column = ("folder", 0)
 

@@ -5,7 +5,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Collection, Hashable, Iterable
 from dataclasses import replace
 from itertools import accumulate
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from shoal.judge.by_model.terms import Operations
 from shoal.judge.explanations import describe_operation_and_response
@@ -74,9 +74,9 @@ class Evidence(NamedTuple):
     """Whether the model allows a read to lack the latest writes."""
 
 
-Detection: TypeAlias = tuple[list[Occurrence], Operations]
+type Detection = tuple[list[Occurrence], Operations]
 """What a detector has found, and the history without it."""
-Detector: TypeAlias = Callable[[Evidence], Detection]
+type Detector = Callable[[Evidence], Detection]
 
 
 def wrong_answers(

@@ -9,7 +9,6 @@ import itertools
 from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TypeAlias
 
 from shoal.judge.by_model.missing import confirmed_writes, written_key_value_pairs
 from shoal.judge.by_model.terms import MissingWrites, Operations, WorkloadModelJudge
@@ -21,7 +20,7 @@ from shoal.judge.subset_sums import SubsetSums
 from shoal.judge.values import counted
 from shoal.judge.verdict import Finding
 
-Reads: TypeAlias = Mapping[Hashable, Operation]
+type Reads = Mapping[Hashable, Operation]
 """The last read of each key in one container."""
 ALLOW = "if replicas may differ, write `may_differ: true`"
 STAY_APART = "stay apart"

@@ -1,7 +1,7 @@
 """Defines the options and the result types of the functions that judge a history."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -9,7 +9,7 @@ from shoal.judge.history import Operation
 from shoal.judge.isolation.levels import Isolation
 from shoal.judge.verdict import Finding, Verdict
 
-Operations: TypeAlias = Sequence[Operation]
+type Operations = Sequence[Operation]
 
 
 class JudgeOptions(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

@@ -22,13 +22,13 @@ a further isolation level goes on until it has a cycle, or has tried every trans
 import math
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from shoal.judge.isolation.graph import DependencyGraph, Edge, EdgeKind
 
-Cycle: TypeAlias = tuple[Edge, ...]
+type Cycle = tuple[Edge, ...]
 """Edges between transactions. Each begins where the one before it ends, and the first where the last ends."""
-_Path: TypeAlias = "tuple[Edge, _Path] | None"
+type _Path = "tuple[Edge, _Path] | None"
 EDGES_MAX = 200_000
 """The budget of one search, beyond two visits of each edge."""
 

@@ -9,13 +9,13 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from itertools import pairwise
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.isolation.time_order import SUCCESSORS_MAX, assign_sessions, infer_version_orders
 from shoal.judge.isolation.versions import KeyVersionHistory
 
-EdgeKind: TypeAlias = Literal["ww", "wr", "rw", "rt", "hub"]
+type EdgeKind = Literal["ww", "wr", "rw", "rt", "hub"]
 """The kind of a dependency: how the target transaction relates to the source.
 
 With "ww" it overwrote the source's write, with "wr" it read that write, with "rw" it overwrote what the

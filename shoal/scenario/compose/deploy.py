@@ -8,12 +8,12 @@ import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from shoal.node.model.facts import SYSTEM
 from shoal.node.services.constraints import Constraint, parse
 
-Service: TypeAlias = Mapping[str, Any]
+type Service = Mapping[str, Any]
 """A service as `docker compose config` prints it."""
 
 _HOST = re.compile(r"node-[1-9]\d{0,3}", re.IGNORECASE)

@@ -5,7 +5,7 @@ find it by the name that `docker compose up` would give it: `shop-web-2`, `shop_
 """
 
 from collections.abc import Iterator, Mapping
-from typing import Any, TypeAlias, TypeVar, cast
+from typing import Any, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from shoal.scenario.compose import deploy
 from shoal.scenario.schema.model import HELPER
 
-Model: TypeAlias = Mapping[str, Any]
+type Model = Mapping[str, Any]
 """A project as `docker compose config` prints it."""
 
 NAME = "play"
@@ -32,8 +32,6 @@ CONTAINER_FIELDS = (
     "replaced",
 )
 NETWORK_FIELDS = ("network", "networks")
-
-Part = TypeVar("Part")
 
 
 def run_name(key: str) -> str:
@@ -71,7 +69,7 @@ def find_replica(model: Model, name: str) -> tuple[str, int] | None:
     return by_name.get(name)
 
 
-def replace_names_in_fields(
+def replace_names_in_fields[Part](
     part: Part, names: Mapping[str, str], fields: tuple[str, ...], field: str = ""
 ) -> Part:
     """Return a copy of a scenario, or of a value in it, with names replaced as the mapping ``names`` says.

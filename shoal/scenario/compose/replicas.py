@@ -2,7 +2,7 @@
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -13,9 +13,8 @@ from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.step_keys import container_of
 
 ALL = "-*"
-Replicas: TypeAlias = Mapping[str, Sequence[str]]
+type Replicas = Mapping[str, Sequence[str]]
 """The containers that each name such as `web-*` stands for."""
-Part = TypeVar("Part", bound=Struct)
 
 
 def replicas_of(containers: Mapping[str, TrackedContainer]) -> Replicas:
@@ -34,7 +33,7 @@ def expand_replica_names(names: Sequence[str], replicas: Replicas) -> tuple[str,
     return tuple(dict.fromkeys(replica for name in names for replica in replicas.get(name, (name,))))
 
 
-def expand_container_lists(part: Part, replicas: Replicas) -> Part:
+def expand_container_lists[Part: Struct](part: Part, replicas: Replicas) -> Part:
     """Return a part of a scenario with each `web-*` in its container lists expanded to the replicas."""
     changes: dict[str, Any] = {}
     for field in ("containers", "to", "source", "addresses", "spared", "coordinators", "replaced"):

@@ -6,12 +6,12 @@ bind-mount the volume's folder.
 
 from collections.abc import Mapping
 from pathlib import PurePath
-from typing import Any, TypeAlias
+from typing import Any
 
 from shoal.scenario.compose.deploy import Service
 from shoal.scenario.compose.names import run_name
 
-Volume: TypeAlias = Mapping[str, Any]
+type Volume = Mapping[str, Any]
 """An entry of the section `volumes`."""
 
 SHARED_LABEL = "shoal.shared"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from itertools import cycle
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -27,7 +27,7 @@ NETWORK_SHARES: dict[RecipeKind, float] = {kind: share / 5 for kind, share in SH
 ISOLATING: tuple[RecipeKind, ...] = ("partition", "one-way", "pause")
 FAILOVER_SHARES = (0.9, 0.9, 0.3, 0.9, 0.0, 0.6)
 """The shares of the seeds' time that go to failovers, in turn. Faults of fixed durations get the rest."""
-Ending: TypeAlias = Literal["return", "swap", "crash, then return", "return, then crash"]
+type Ending = Literal["return", "swap", "crash, then return", "return, then crash"]
 """How the absence of a member ends. In a swap, a random member is cut off just as the first returns."""
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 import msgspec
 import yaml
@@ -62,11 +62,10 @@ REASON_LENGTH_MAX = 300
 _PATH = re.compile(r" - at `\$([^`]*)`$")
 _PART = re.compile(r"\[(\d+)\]|(\[\.\.\.\])|\.([^.\[]+)")
 
-Whole = TypeVar("Whole")
-Position: TypeAlias = tuple[int, int]
-Key: TypeAlias = tuple[str | int | None, ...]
+type Position = tuple[int, int]
+type Key = tuple[str | int | None, ...]
 """The path to a value. A part is None where msgspec does not name the key of a mapping."""
-Positions: TypeAlias = dict[Key, Position]
+type Positions = dict[Key, Position]
 
 
 class ScenarioError(Exception):
@@ -262,7 +261,7 @@ def _with_default_step_ids(scenario: Scenario) -> Scenario:
     return replace(scenario, timeline=tuple(map(with_default_id, scenario.timeline, itertools.count())))
 
 
-def convert_and_validate(
+def convert_and_validate[Whole](
     value: Any,
     positions: Positions,
     name: str,

@@ -3,15 +3,12 @@
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from msgspec.structs import replace
 
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.model import AnyStep, ExecStep, RunStep, Scenario
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
-
-AnyProgram = TypeVar("AnyProgram", bound=ContainerOrServiceSpec)
 
 
 def with_absolute_folders(scenario: Scenario, beside: Path) -> Scenario:
@@ -38,7 +35,7 @@ def map_folder_paths(scenario: Scenario, changed: Callable[[str], str]) -> Scena
     These are the `files` folders of containers and services, and the working folders of local commands.
     """
 
-    def map_paths_in_program(program: AnyProgram) -> AnyProgram:
+    def map_paths_in_program[AnyProgram: ContainerOrServiceSpec](program: AnyProgram) -> AnyProgram:
         if not program.files:
             return program
         return replace(program, files=changed(program.files))

@@ -1,7 +1,7 @@
 """Reads the Compose project of a scenario, and checks it with each value of its `variables`."""
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from shoal.scenario.compose.placed import replica_names
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -9,7 +9,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.validation.limits import Problem
 
-ReadModel: TypeAlias = Callable[..., Mapping[str, Any]]
+type ReadModel = Callable[..., Mapping[str, Any]]
 """Returns the project that some Compose files describe. It gets ``variables=`` if there are any."""
 
 

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator
 from itertools import combinations
 from pathlib import Path
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -19,7 +18,7 @@ from shoal.scenario.schema.values import Seconds
 
 TABLE_BYTES_MAX = 4 << 20
 """Far more than the round trips between all regions of a cloud. A larger file is refused."""
-ReadTable: TypeAlias = Callable[[str], str]
+type ReadTable = Callable[[str], str]
 """Returns the text of the table that `round_trips` names. Raises TableError."""
 
 

@@ -3,12 +3,12 @@
 import itertools
 import random
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Any, ClassVar, Literal, NamedTuple, TypeAlias
+from typing import Any, ClassVar, Literal, NamedTuple
 
 from shoal.judge.jepsen import TRANSACTION as TRANSACTION
 from shoal.scenario.results.workload_result import Kind, OperationResult
 
-Shape: TypeAlias = Literal["write", "conditional", "value", "values"]
+type Shape = Literal["write", "conditional", "value", "values"]
 """The form of a command's output: an acknowledgement, a possible refusal, one number, or many numbers."""
 
 

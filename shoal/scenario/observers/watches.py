@@ -20,12 +20,12 @@ from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
 from shoal.scenario.schema.roles import (
     PRIMARY,
-    AnyStep,
     RoleNotResolved,
     listed_candidates,
     roles_of,
     with_resolved_roles,
 )
+from shoal.scenario.schema.step import Step
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -184,7 +184,9 @@ class WatchRecorder:
                 raise RoleNotResolved(f"{_describe_role_holders(holders)} {role} ({answers})")
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 
-    async def resolve_roles(self, step: AnyStep, within_s: float = 0.0) -> tuple[AnyStep, dict[str, str]]:
+    async def resolve_roles[AnyStep: Step](
+        self, step: AnyStep, within_s: float = 0.0
+    ) -> tuple[AnyStep, dict[str, str]]:
         """Replace each role in a step, such as `role=master`, by the name of its current container or host.
 
         Return the new step, and a mapping from role to container. Raises RoleNotResolved.

@@ -23,7 +23,7 @@ from shoal.scenario.validation.recipe_kinds import container_has_data_folder
 from shoal.scenario.worlds.testbed import Unsupported
 
 STRICT_DISK = "the strict disk"
-KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind) if kind != "auto"), STRICT_DISK)
+KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind.__value__) if kind != "auto"), STRICT_DISK)
 INJECTION_S = 0.05
 """A write this soon after the start of a fault does not count, because the fault may not yet be in force."""
 

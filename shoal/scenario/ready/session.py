@@ -12,7 +12,7 @@ import threading
 from abc import ABC, abstractmethod
 from base64 import b64decode
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, NamedTuple, TypeAlias
+from typing import Any, ClassVar, NamedTuple
 
 from shoal.judge.values import short_repr
 from shoal.scenario.docker.stores import Login
@@ -20,7 +20,7 @@ from shoal.scenario.models.base import Request
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.systems import SYSTEMS
 
-Value: TypeAlias = int | tuple[int, ...] | None
+type Value = int | tuple[int, ...] | None
 """The result of a read; None for a write, and for an empty register or queue."""
 OTHER_VALUE = "the register has another value"
 _NUMBER = re.compile(r"0|-?[1-9][0-9]{0,17}")

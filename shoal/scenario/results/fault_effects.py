@@ -5,7 +5,7 @@ is not idle, and neither is an `mtu` that all packets fit through. faults/counte
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
@@ -15,12 +15,12 @@ from shoal.node.disk_faults.crash_points import CrashPointSpec
 LINES_MAX = 40
 """How many faults a summary lists."""
 
-Unit: TypeAlias = Literal[
+type Unit = Literal[
     "packet", "call", "DNS message", "clock reading", "disk call", "container", "node", "store member", "file"
 ]
 
 
-Ending: TypeAlias = Literal["time", "heal", "step", "host", "refusal"]
+type Ending = Literal["time", "heal", "step", "host", "refusal"]
 """Why a fault has ended: it took its time; `heal`; another step on its node or container, such as `start`;
 its hosts went down; or it was refused, and never began."""
 

@@ -1,11 +1,11 @@
 """Defines what a run has learned about the servers behind a ready client."""
 
 from collections.abc import Iterator, Sequence
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
-Storage: TypeAlias = Literal["volume", "anonymous volume", "container", "memory"]
+type Storage = Literal["volume", "anonymous volume", "container", "memory"]
 """What lies behind a folder. Only a "volume", named or a bind mount, outlasts `docker compose down`."""
 _NOT_KEPT: dict[Storage, str] = {
     "anonymous volume": "outside every named volume, so `docker compose down` and `up` lose them",

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 import msgspec
 
@@ -12,7 +12,7 @@ from shoal.judge.history import Phase
 from shoal.judge.isolation.anomalies import Anomaly, describe_client_and_time, describe_transaction_steps
 from shoal.scenario.results.stores import StoreResult
 
-Kind: TypeAlias = Literal["write", "read"]
+type Kind = Literal["write", "read"]
 KINDS: tuple[Kind, ...] = ("write", "read")
 SILENCE_S = 1.0
 """A shorter time without a success is not reported."""

@@ -1,7 +1,7 @@
 """Defines what runs beside the timeline: traffic, workloads and watched commands."""
 
 import random
-from typing import TYPE_CHECKING, Annotated, Literal, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
@@ -53,12 +53,12 @@ class ScenarioSetup(Struct, frozen=True, kw_only=True):
     """How long Shoal retries until the exit code is 0."""
 
 
-Command: TypeAlias = tuple[str, ...] | str | ScenarioCommand | None
+type Command = tuple[str, ...] | str | ScenarioCommand | None
 
 if TYPE_CHECKING:
-    ModelName: TypeAlias = str
-    SystemName: TypeAlias = str
-    Level: TypeAlias = str
+    type ModelName = str
+    type SystemName = str
+    type Level = str
     _Commands = Struct
 else:
     ModelName = Literal[("", *MODELS)]

@@ -1,27 +1,27 @@
 """Defines the random faults of a scenario."""
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 import msgspec
 
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.scenario.schema.values import Seconds, Struct
 
-ChaosKind: TypeAlias = Literal[
+type ChaosKind = Literal[
     "partition", "one-way", "kill", "restart", "lose-files", "pause", "delay", "loss", "reorder", "duplicate",
     "clock-skew", "slow-disk", "full-disk", "ring", "bridge", "command", "auto", "failing-disk",
     "power-failure", "crash-point", "replace",
 ]  # fmt: skip
-RecipeKind: TypeAlias = Literal[
+type RecipeKind = Literal[
     "kill", "power-failure", "crash-point", "restart", "pause", "partition", "one-way", "bridge", "delay",
     "loss", "slow-disk", "command", "full-disk", "failing-disk", "replace",
 ]  # fmt: skip
-DiskErrorKind: TypeAlias = Literal["full-disk", "failing-disk"]
+type DiskErrorKind = Literal["full-disk", "failing-disk"]
 DRAWN_ID_PREFIX = "chaos-"
 """The beginning of the id of each step that `chaos` generates."""
 LASTS_S = (0.1, 4.0)
 UNTIL_S = 15.0
-Pick: TypeAlias = Literal["one", "minority", "majority", "all"]
+type Pick = Literal["one", "minority", "majority", "all"]
 
 
 class ScenarioChaos(Struct, frozen=True, kw_only=True):

@@ -1,12 +1,11 @@
 """Defines the networks and containers of a scenario."""
 
 import posixpath
-from typing import TypeAlias
 
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema.values import Struct
 
-Folders: TypeAlias = str | tuple[str, ...]
+type Folders = str | tuple[str, ...]
 """One path in a container, or a list."""
 
 

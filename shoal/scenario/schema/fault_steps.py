@@ -10,7 +10,7 @@ chaos.proto.
 """
 
 from collections.abc import Iterable
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -27,7 +27,7 @@ from shoal.scenario.schema.values import Seconds, seconds
 
 EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
 _SHAPE_TEXTS = {"ring": "into overlapping majorities (ring)", "bridge": "into overlapping halves (bridge)"}
-Fraction: TypeAlias = Annotated[float, ChaosCliParameter(unit="fraction")]
+Fraction = Annotated[float, ChaosCliParameter(unit="fraction")]
 
 
 class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):

@@ -1,11 +1,11 @@
 """Defines the HTTP request that a scenario sends as background traffic, or in an `expect` step."""
 
 from collections.abc import Iterator
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 from urllib.parse import urlsplit
 
-Method: TypeAlias = Literal["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
-Statuses: TypeAlias = int | tuple[int, ...]
+type Method = Literal["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
+type Statuses = int | tuple[int, ...]
 BODY_BYTES_MAX = 32_768
 """The largest request body. The whole request must fit into one argument of a command."""
 

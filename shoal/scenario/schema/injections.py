@@ -1,7 +1,6 @@
 """Converts fault steps into injections: which node gets which fault."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -38,7 +37,7 @@ _OPPOSITE = {
     Direction.OUTGOING: Direction.INCOMING,
     Direction.BOTH: Direction.BOTH,
 }
-FaultEnd: TypeAlias = tuple[str, tuple[str, ...], Direction]
+type FaultEnd = tuple[str, tuple[str, ...], Direction]
 """A node that has a fault, the peers that it affects, and the direction of the traffic."""
 CLOCK_ADVICE = "Play it on virtual time, or skew only a host's own clock: on: [node-2], planes: [clock]"
 

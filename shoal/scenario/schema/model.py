@@ -12,7 +12,7 @@ The file is YAML. Unknown keys are errors, and every time has a unit ("10s", "25
 
 import errno
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, Union
+from typing import TYPE_CHECKING, Union
 
 import msgspec
 
@@ -36,7 +36,7 @@ from shoal.scenario.schema.values import Seconds, seconds
 NODES_MAX = 1000
 STEPS_MAX = 100_000
 DURATION_S_MAX = 86_400.0
-Allowance: TypeAlias = bool | tuple[str, ...]
+type Allowance = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""
 WRITE, FAILOVER = "write", "failover"
 HELPER = "client"
@@ -286,7 +286,7 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
 
 
 if TYPE_CHECKING:
-    AnyStep: TypeAlias = Step
+    type AnyStep = Step
 else:  # msgspec chooses one of these by its tag
     _groups = (FaultStep, LifecycleStep, SwarmStep)
     _others = (kind for kind in Step.__subclasses__() if kind not in _groups)

@@ -1,11 +1,11 @@
 """Defines how a workload performs one operation: with a command, or with a request to an HTTP store."""
 
 import re
-from typing import Any, TypeAlias
+from typing import Any
 
 from shoal.scenario.schema.values import Struct
 
-Answers: TypeAlias = str | int | tuple[int, ...]
+type Answers = str | int | tuple[int, ...]
 """A regular expression, or HTTP statuses."""
 METHOD_KEYS = ("get", "put", "post", "patch")
 REQUEST_KEYS = (*METHOD_KEYS, "headers", "json", "body", "value", "absent")

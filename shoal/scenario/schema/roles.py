@@ -4,7 +4,7 @@ Where a step names a node, a role stands for the host of that container. observe
 """
 
 from collections.abc import Collection, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -18,7 +18,6 @@ BUSIEST = "busiest"
 """`busiest=a,b,c` needs no watch: it is the one of these that sends the most packets."""
 PRIMARY = "primary"
 """`primary=a,b,c` is the first of these that a ready client knows as a primary, or else the busiest."""
-AnyStep = TypeVar("AnyStep", bound=Step)
 
 
 class RoleNotResolved(Exception):
@@ -51,7 +50,7 @@ def roles_of(step: Step) -> list[str]:
     return [*dict.fromkeys(filter(is_role, _flatten_names(values)))]
 
 
-def with_resolved_roles(step: AnyStep, holders: Mapping[str, tuple[str, str]]) -> AnyStep:
+def with_resolved_roles[AnyStep: Step](step: AnyStep, holders: Mapping[str, tuple[str, str]]) -> AnyStep:
     """Replace the roles in a step by names. ``holders`` maps each role to its (container, host).
 
     If the step also lists that container or host by name, that entry is dropped. So a partition can separate

@@ -4,7 +4,7 @@ In a fault between two sides, a site also stands for etcd and the user's machine
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -18,7 +18,6 @@ from shoal.scenario.schema.step import FaultStep
 ETCD = "the swarm's etcd"
 OUTSIDERS = (REAL_MACHINE, ETCD)
 """The members of a site that are no hosts. No host can have these names."""
-AnyFault = TypeVar("AnyFault", bound=FaultStep)
 
 
 def site_names(topology: Topology | None) -> tuple[str, ...]:
@@ -72,7 +71,7 @@ def steps_for_hosts(step: model.AnyStep, topology: Topology | None) -> list[mode
     return [step]
 
 
-def with_site_members(step: AnyFault, topology: Topology | None) -> AnyFault:
+def with_site_members[AnyFault: FaultStep](step: AnyFault, topology: Topology | None) -> AnyFault:
     """Return a fault with the members of each site in place of its name. Raises InvalidParameter.
 
     A host that the fault names by itself is left out of its site, so it can be cut off from that site.

@@ -1,14 +1,12 @@
 """Defines how users write the sites of a cluster, and the links between them."""
 
-from typing import TypeAlias
-
 import msgspec
 
 from shoal.scenario.schema.values import Seconds, Struct
 
 SITE_KEYS = ("sites", "round_trips", "links", "machine_site", "etcd_site")
 """The keys of a scenario that describe its sites. A file for `shoal up --sites` has only these."""
-Hosts: TypeAlias = int | tuple[str, ...]
+type Hosts = int | tuple[str, ...]
 
 
 class ScenarioSite(Struct, frozen=True, kw_only=True):

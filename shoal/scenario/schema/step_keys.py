@@ -3,14 +3,12 @@
 The kinds are listed, so that mypy checks each access. A test fails if a list lacks a kind that has the key.
 """
 
-from typing import TypeAlias
-
 from shoal.scenario.schema import model, swarm_steps
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.step import FaultStep, Step
 
-StepWithContainer: TypeAlias = (
+StepWithContainer = (
     model.LifecycleStep
     | model.ExecStep
     | model.DiskStep
@@ -21,24 +19,22 @@ StepWithContainer: TypeAlias = (
     | model.ConnectStep
     | model.DisconnectStep
 )
-StepWithContainers: TypeAlias = FaultStep | model.LifecycleStep | model.WaitStep
-StepWithNode: TypeAlias = (
-    model.LifecycleStep | model.DiskStep | swarm_steps.UpdateNodeStep | swarm_steps.RemoveNodeStep
-)
-StepWithOn: TypeAlias = (
+StepWithContainers = FaultStep | model.LifecycleStep | model.WaitStep
+StepWithNode = model.LifecycleStep | model.DiskStep | swarm_steps.UpdateNodeStep | swarm_steps.RemoveNodeStep
+StepWithOn = (
     FaultStep | model.ExpectStep | model.CreateNetworkStep | model.RemoveNetworkStep | swarm_steps.SwarmStep
 )
-StepWithService: TypeAlias = (
+StepWithService = (
     model.ExpectStep
     | swarm_steps.UpdateServiceStep
     | swarm_steps.ScaleStep
     | swarm_steps.RollbackStep
     | swarm_steps.RemoveServiceStep
 )
-StepWithName: TypeAlias = (
+StepWithName = (
     model.CreateNetworkStep | model.RemoveNetworkStep | model.RunStep | swarm_steps.CreateServiceStep
 )
-StepWithFails: TypeAlias = (
+StepWithFails = (
     model.CreateNetworkStep
     | model.RemoveNetworkStep
     | model.RunStep

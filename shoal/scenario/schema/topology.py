@@ -3,7 +3,7 @@
 from collections.abc import Callable, Collection, Iterator
 from difflib import get_close_matches
 from itertools import permutations
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -16,8 +16,8 @@ from shoal.scenario.schema.model import NODES_MAX, Scenario
 from shoal.scenario.schema.sites import SITE_KEYS, ScenarioLink, hosts_of
 
 SETTING = "topology"
-Key: TypeAlias = tuple[str | int, ...]
-Route: TypeAlias = tuple[str, str]
+type Key = tuple[str | int, ...]
+type Route = tuple[str, str]
 """One direction of a link: the site that it leaves, and the site to which it leads."""
 
 

@@ -8,13 +8,13 @@ import json
 import re
 import struct
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 import bson
 
 from shoal.scenario.ready.probing import PortProbe
 
-Part: TypeAlias = Literal["member", "coordinator", "router", "proxy", "no store"]
+type Part = Literal["member", "coordinator", "router", "proxy", "no store"]
 """What a server does for its store. A "proxy" answers like a server, but runs another program."""
 _SSL_REQUEST = struct.pack("!ii", 8, 80877103)
 """PostgreSQL answers this with one letter."""
@@ -32,7 +32,7 @@ class Answer(NamedTuple):
     failover_s: float = 0.0
 
 
-Handshake: TypeAlias = Callable[[PortProbe], Awaitable[Answer | None]]
+type Handshake = Callable[[PortProbe], Awaitable[Answer | None]]
 
 
 async def recognize(probe: PortProbe, systems: Sequence[str]) -> Answer | None:

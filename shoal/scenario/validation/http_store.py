@@ -3,7 +3,6 @@
 import json
 import re
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -17,7 +16,7 @@ from shoal.scenario.schema.operations import (
     statuses_in,
 )
 
-Problem: TypeAlias = tuple[tuple[str, ...], str]
+type Problem = tuple[tuple[str, ...], str]
 EXAMPLES = {
     "write": 'write: {put: "/kvs/{key}", json: {value: "{value}"}}',
     "read": 'read: {get: "/kvs/{key}", value: $.value}',

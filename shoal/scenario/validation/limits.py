@@ -4,7 +4,6 @@ A field has the default range of its type, unless RANGES lists it. So new fields
 """
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 import msgspec
 
@@ -13,8 +12,8 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
-Key: TypeAlias = tuple[str | int, ...]
-Problem: TypeAlias = tuple[Key, str]
+type Key = tuple[str | int, ...]
+type Problem = tuple[Key, str]
 
 TIME_S_MAX = 100 * 365 * 86_400
 """The longest duration, 100 years. Simulated faults can be very long, but Go's limit is 292 years."""

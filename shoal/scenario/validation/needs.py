@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from shoal.advice.suggestions import suggested_command
 from shoal.node.runtime import catalogue
@@ -23,7 +23,7 @@ from shoal.scenario.validation.limits import Key, Problem
 
 REAL_NODES_MAX = 50
 """The size of the largest live cluster (shoal/cluster/record.py)."""
-EngineName: TypeAlias = Literal["simulator", "guest", "live"]
+type EngineName = Literal["simulator", "guest", "live"]
 
 
 class EngineFeature(Enum):

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Collection, Iterator
-from typing import TypeAlias
 
 from shoal.node.errors import NodeError
 from shoal.scenario.results import failure_ids
@@ -37,8 +36,8 @@ from shoal.scenario.validation.saved_finding import finding_problems
 
 _SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
 
-Key: TypeAlias = limits.Key
-Problem: TypeAlias = limits.Problem
+type Key = limits.Key
+type Problem = limits.Problem
 
 
 def problems(scenario: Scenario) -> Iterator[Problem]:

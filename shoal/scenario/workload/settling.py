@@ -10,7 +10,6 @@ import json
 import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Sequence
-from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -29,9 +28,9 @@ ROUND_S = 0.5
 MARKERS = 3
 """How many marker writes go through each container. A replica that drops writes can drop a marker."""
 
-Unsettled: TypeAlias = Callable[[], Awaitable[str]]
+type Unsettled = Callable[[], Awaitable[str]]
 """Returns why the system is not in its final state yet, or ""."""
-IsIntact: TypeAlias = Callable[[float], Awaitable[bool]]
+type IsIntact = Callable[[float], Awaitable[bool]]
 """Returns whether all servers have run, and no fault was in force, from this time on."""
 
 

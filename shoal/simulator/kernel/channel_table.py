@@ -3,7 +3,6 @@
 import errno
 import marshal
 from collections.abc import Callable
-from typing import TypeVar
 
 from shoal.node.stack.errors import os_error
 from shoal.simulator.kernel.calls import ANSWER_DATA_BYTES_MAX
@@ -13,7 +12,6 @@ CHANNELS_MAX = 4_096
 LOOKUPS_MAX = 1_024
 """Extra channels for DNS lookups, which cannot report EMFILE. A jail's thread limit is reached first."""
 
-AnyChannel = TypeVar("AnyChannel", bound=ProgramIoChannel)
 ChannelEvent = tuple[int, int, int, Data]
 """(channel number, readiness bits, free send buffer in bytes, received data)."""
 
@@ -29,7 +27,7 @@ class IoChannelTable:
         self._channels: dict[int, ProgramIoChannel] = {}
         self._changed: dict[int, None] = {}
 
-    def add(self, number: int, channel: AnyChannel) -> AnyChannel:
+    def add[AnyChannel: ProgramIoChannel](self, number: int, channel: AnyChannel) -> AnyChannel:
         """Register a socket, stdin or DNS lookup under ``number``, and return it.
 
         Raises OSError EMFILE if the table is full or the number is taken.

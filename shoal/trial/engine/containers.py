@@ -4,7 +4,7 @@ import asyncio
 import json
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from shoal.node.api import filters
 from shoal.node.api.http import (
@@ -32,7 +32,6 @@ EXECS_MAX = 10_000
 """Each exec is remembered until its run of the tests ends. Further ones are refused, with a note."""
 _FILTERS_OF_HANDLES = ("id", "name", "label", "status")
 _STREAMS = ("AttachStdout", "AttachStderr")
-Value = TypeVar("Value")
 
 
 class ContainerRoutes:
@@ -252,7 +251,7 @@ def _matches(entry: Mapping[str, Any], wanted: filters.Filters) -> bool:
     )
 
 
-async def _until(stopped: asyncio.Event, work: Awaitable[Value]) -> Value | None:
+async def _until[Value](stopped: asyncio.Event, work: Awaitable[Value]) -> Value | None:
     """Return the result of some work, or cancel it and return None once a handle is stopped."""
     working, waiting = asyncio.ensure_future(work), asyncio.ensure_future(stopped.wait())
     try:

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from shoal.node.api import filters
 from shoal.node.api.http import Answer, Request, Response, json_response
@@ -13,7 +13,7 @@ from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.trial.engine.hosts import json_of, with_body, with_query
 from shoal.trial.engine.state import EngineState
 
-Kind: TypeAlias = Literal["networks", "volumes"]
+type Kind = Literal["networks", "volumes"]
 KEY_LABELS: dict[Kind, str] = {
     "networks": "com.docker.compose.network",
     "volumes": "com.docker.compose.volume",

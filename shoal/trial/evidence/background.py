@@ -4,7 +4,6 @@ import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from shoal.cluster.calls.entries import Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.jobs import Mark, Message
@@ -12,7 +11,7 @@ from shoal.trial.evidence.sites import LONG_POLL_S, CallSite
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.evidence.usual import UsualCalls
 
-Periods: TypeAlias = dict[tuple[Link, str], float]
+type Periods = dict[tuple[Link, str], float]
 """The seconds between two periodic calls, by their link and kind."""
 
 

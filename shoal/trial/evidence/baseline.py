@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TypeAlias
 
 from shoal.cluster.calls.entries import Call, Link
 from shoal.scenario.schema import model
@@ -17,7 +16,7 @@ from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.result import TESTS, CallGraphEdge
 
-Tests: TypeAlias = Mapping[str, model.ExecStep]
+type Tests = Mapping[str, model.ExecStep]
 """The test commands by name. The user's own test command has the empty name."""
 
 

@@ -3,13 +3,12 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from shoal.cluster.calls.entries import Call, Link, has_size_like, is_work, verb_and_table, verb_of
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.usual import UsualCalls
 
-Writes: TypeAlias = Mapping[Call, Call]
+type Writes = Mapping[Call, Call]
 """Executed writes in their order, each with the call that has made it last: its commit, or itself."""
 _ENDS_TRANSACTION = ("BEGIN", "ROLLBACK", "COMMIT", "abortTransaction")
 _RESETS = ("DELETE", "TRUNCATE", "DEL", "UNLINK", "SET", "LREM", "HDEL", "XDEL")

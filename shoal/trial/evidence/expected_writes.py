@@ -269,7 +269,9 @@ class WriteCounter:
             if not all(made):
                 continue
             in_time = min(_count_in_time(own, run, Faults()) for own, run in zip(made, runs, strict=True))
-            is_racing = not (in_time or site.parent) and all(map(UserTestsResult.may_have_read, runs, made))
+            is_racing = not (in_time or site.parent) and all(
+                map(UserTestsResult.may_have_read, runs, made, strict=False)
+            )
             yield ExpectedWrite(
                 trigger=trigger,
                 site=site,

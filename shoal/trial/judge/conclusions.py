@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 from shoal.cluster.calls.entries import is_work
 from shoal.trial.evidence.baseline import FaultFreeBaseline
@@ -131,7 +131,7 @@ class Remark:
     text: str
 
 
-Conclusion: TypeAlias = Confirmed | OpenQuestion | NotTested | Undecided | Measured | RowFields | Remark
+type Conclusion = Confirmed | OpenQuestion | NotTested | Undecided | Measured | RowFields | Remark
 
 
 @dataclass(kw_only=True)

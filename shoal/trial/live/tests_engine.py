@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mappin
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
 
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
 from shoal.node.model.gaps import Gap
@@ -19,8 +18,6 @@ from shoal.trial.engine.state import Changes, EngineSettings
 from shoal.trial.evidence.runs import ExecPeriod, UserTestsResult
 from shoal.trial.live.own_servers import guard_prefix, read_refusals
 from shoal.trial.plan.layout import published_ports
-
-Value = TypeVar("Value")
 
 
 async def _check_nothing() -> None:
@@ -47,7 +44,7 @@ class LiveTestsEngine:
     def containers_with_tests(self) -> set[str]:
         return self.engine.state.containers_with_tests
 
-    async def serve_run(self, run: Awaitable[Value]) -> Value:
+    async def serve_run[Value](self, run: Awaitable[Value]) -> Value:
         declarations = self.engine.state.settings.declarations
         self._latest_changes = self.engine.state.run.changes = Changes()
         running = asyncio.ensure_future(run)

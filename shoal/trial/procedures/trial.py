@@ -5,7 +5,7 @@ import math
 from collections.abc import AsyncIterator, Awaitable, Collection, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from shoal.cluster.calls.entries import Call, Link, has_size_like, link_of
 from shoal.scenario.schema import model
@@ -36,7 +36,6 @@ JOB_POLL_S = 0.02
 EARLIER_JOBS_S = 300.0
 """A record also has the calls of this time before it, because earlier jobs can be done again."""
 UNTOUCHED = "the fault touched nothing: add a test that causes this call in each run"
-Value = TypeVar("Value")
 
 
 class NotMade(Exception):
@@ -61,7 +60,7 @@ def confirming(seen: str) -> Iterator[None]:
 
 
 @asynccontextmanager
-async def in_background(work: Awaitable[Value]) -> AsyncIterator[asyncio.Future[Value]]:
+async def in_background[Value](work: Awaitable[Value]) -> AsyncIterator[asyncio.Future[Value]]:
     """Run work during the `with` body, and then wait for its end, so that tests can clean up their data."""
     task = asyncio.ensure_future(work)
     try:

@@ -110,7 +110,7 @@ def _end_of_last_traceback(lines: Sequence[str]) -> int:
 def align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
     """Return the rows of a table as lines."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+    return ["  ".join(map(str.ljust, row, widths, strict=False)).rstrip() for row in rows]
 
 
 def indent_lines(texts: Iterable[str]) -> list[str]:

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import replace
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from msgspec import structs
 
@@ -61,7 +61,6 @@ class TestsPlace(NamedTuple):
 
 
 REAL_FOLDERS = TestsPlace()
-Value = TypeVar("Value")
 
 
 class TestsEngine(Protocol):
@@ -75,7 +74,7 @@ class TestsEngine(Protocol):
     def containers_with_tests(self) -> set[str]:
         """The containers in which the tests have run a command."""
 
-    async def serve_run(self, run: Awaitable[Value]) -> Value:
+    async def serve_run[Value](self, run: Awaitable[Value]) -> Value:
         """Wait for one run of the tests, and then end the containers and commands that it has left."""
 
     async def finish_run(self, run: UserTestsResult) -> UserTestsResult:

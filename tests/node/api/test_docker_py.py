@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import docker
 import pytest
@@ -11,8 +11,6 @@ from docker.errors import APIError, ContainerError, ImageNotFound, NotFound
 
 from tests.node.api.serving import HOSTS, docker_host
 from tests.support.waiting import TIMEOUT_S
-
-Result = TypeVar("Result")
 
 
 @pytest.fixture(params=HOSTS)
@@ -26,7 +24,7 @@ async def client(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterato
         await in_thread(opened.close)
 
 
-async def in_thread(call: Callable[[], Result]) -> Result:
+async def in_thread[Result](call: Callable[[], Result]) -> Result:
     """docker-py waits in its thread while the node answers in this one."""
     async with asyncio.timeout(TIMEOUT_S):
         return await asyncio.to_thread(call)

@@ -27,7 +27,6 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from tests.support import debian
 from tests.tools.compose import (
@@ -49,7 +48,6 @@ from tests.tools.compose.project import Failed, Project
 from tests.tools.compose.terminal import Console
 from tests.tools.differential import hosts, packages
 
-T = TypeVar("T")
 LOOKS = (
     ("ps", "--all"),
     ("logs", "--tail", "3", "mqtt", "etcd-1", "etcd-2", "etcd-3"),
@@ -170,7 +168,7 @@ def _play_stack(project: Project, say: debian.Say) -> bool:
         return _story(stack.SCENES, swarm, STACK_LOOKS, lambda *look: swarm.docker(1, *look), say)
 
 
-def _story(
+def _story[T](
     scenes: Iterable[Callable[[T], str]],
     stage: T,
     looks: Iterable[tuple[str, ...]],

@@ -3,7 +3,7 @@
 import itertools
 import socket
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 import redis
 from redis import exceptions
@@ -23,8 +23,8 @@ from shoal.scenario.ready.session import (
     Value,
 )
 
-Command: TypeAlias = tuple[str | int, ...]
-Parse: TypeAlias = Callable[[object], Value]
+type Command = tuple[str | int, ...]
+type Parse = Callable[[object], Value]
 REJECTIONS = ("ASK", "CLUSTERDOWN", "MASTERDOWN", "MISCONF", "MOVED", "NOREPLICAS", "OOM", "READONLY")
 """The error codes with which processCommand, in Redis's server.c, rejects a command before it runs."""
 NOT_OFFERED = ("ERR", "NOPERM")

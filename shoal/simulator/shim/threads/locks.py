@@ -201,7 +201,7 @@ def _maybe_switch_thread() -> None:
 
 def install() -> None:
     """Replace the locks of _thread. Call this before importing any module that creates locks."""
-    _thread.allocate_lock = _thread.allocate = _thread.LockType = Lock  # type: ignore[assignment,misc]
+    _thread.allocate_lock = _thread.allocate = _thread.LockType = Lock  # type: ignore[assignment]
     _thread.RLock = RLock  # type: ignore[misc,assignment]
     if hasattr(_thread, "start_joinable_thread"):
         vars(_thread).update(lock=Lock, Lock=Lock)  # pickle looks for a class by its name

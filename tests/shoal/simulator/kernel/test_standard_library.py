@@ -55,12 +55,7 @@ FAILS: dict[str, dict[str, str]] = {
     "test_asyncio.test_locks": {},
     "test_asyncio.test_sendfile": {},
 }
-if sys.version_info >= (3, 15):
-    FAILS["test_thread"]["ThreadRunningTests.test_unraisable_exception"] = IN_C
-else:
-    FAILS["test_asyncio.test_streams"]["StreamTests.test_unclosed_resource_warnings"] = (
-        "a socket warns here, too, that nobody has closed it"
-    )
+FAILS["test_thread"]["ThreadRunningTests.test_unraisable_exception"] = IN_C
 NOT_BEGUN: dict[str, dict[str, str]] = {
     "test_queue": {
         "PySimpleQueueTest.test_many_threads_nonblock": "it waits 10 microseconds a million times",
