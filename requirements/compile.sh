@@ -14,7 +14,6 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-OLDEST_PYTHON=3.11.2 # Debian 12's; some packages need more on it than on later 3.11 releases
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 python=$(sh requirements/setup.sh find-python)
@@ -25,23 +24,14 @@ unset UV_FIND_LINKS UV_INDEX UV_DEFAULT_INDEX UV_INDEX_URL UV_EXTRA_INDEX_URL
 
 compile() {
     "$scratch/venv/bin/uv" pip compile --quiet --no-config --system-certs --python "$scratch/venv/bin/python" \
-        --python-version $OLDEST_PYTHON --generate-hashes --custom-compile-command 'make lock' "$@" pyproject.toml
+        --python-version "$(cat .python-version)" --generate-hashes --custom-compile-command 'make lock' "$@" pyproject.toml
 }
 # Shoal is installed without build isolation, so these locks have the requirements of the build too.
 compile_for_all_pythons() {
     "$scratch/venv/bin/python" -c 'import tomllib
 print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"], sep="\n")' | compile --universal "$@" -
 }
-lower_bounds() {
-    "$scratch/venv/bin/python" -c 'import re, tomllib
-project = tomllib.load(open("pyproject.toml", "rb"))["project"]
-for line in project["dependencies"] + project["optional-dependencies"]["fast"]:
-    print(re.match(r"[\w.-]+>=[\d.]+", line)[0].replace(">=", "=="))'
-}
 compile_for_all_pythons "$@" --output-file requirements/runtime.lock
 compile_for_all_pythons "$@" --extra dev --constraint requirements/runtime.lock --output-file requirements/dev.lock
 compile_for_all_pythons "$@" --extra dev --extra docs --constraint requirements/dev.lock \
     --output-file requirements/docs.lock
-lower_bounds >"$scratch/lower-bounds.txt"
-compile "$@" --extra fast --constraint "$scratch/lower-bounds.txt" --no-annotate \
-    --output-file requirements/oldest.lock requirements/oldest.in
