@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo dist test test-all test-rootless quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo dist test test-all test-release test-rootless quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -41,17 +41,13 @@ else
 	@$(call with_system_packages,$(ORDINARY_TESTS))
 endif
 
-# The real engines run beside the first phase, to use the time in which tests wait. In the background they miss Ctrl-C, hence the trap.
-REAL_ENGINES = if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test; \
-	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi
-test-all: dev ## run all tests: also the long ones and, as root, real engines; one area: make test-all ONLY=tests/shoal/guest
-ifdef ONLY
-	@$(call in_two_phases,$(ONLY))
-else
-	@mkdir -p build; trap "kill 0" INT; failed=0; ($(REAL_ENGINES)) >build/real-engines.log 2>&1 & engines=$$!; \
-	$(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone" || failed=1; \
-	wait $$engines || failed=1; cat build/real-engines.log; \
-	$(PYTEST) -m alone || failed=1; exit $$failed
+test-all: dev ## run the ordinary and the long tests; one area: make test-all ONLY=tests/shoal/guest
+	@$(call in_two_phases,$(ONLY),and not release)
+
+test-release: dev ## run what only a release needs: published bugs, other releases of tools, further seeds and, as root, real engines
+	@$(PYTEST) -m release $(ONLY)
+ifndef ONLY
+	@make --keep-going differential compose-test
 endif
 
 ROOTLESS_TESTS := tests/e2e/test_try*.py tests/e2e/test_private_copies.py tests/shoal/guest tests/e2e/test_gallery.py

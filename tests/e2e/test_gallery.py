@@ -18,7 +18,7 @@ from shoal.guest.processor import can_hide_random_instructions
 from tests.e2e.gallery_images import KEEPALIVED, PATRONI, images, keepalived, mongodb, saved
 from tests.node.images.terminal import Terminal
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(1200)]
 
 GALLERY = Path(__file__).parents[2] / "examples/gallery"
 LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")

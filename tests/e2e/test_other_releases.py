@@ -18,7 +18,7 @@ from tests.support import debian
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[2]
 

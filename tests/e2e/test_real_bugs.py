@@ -16,7 +16,7 @@ LOST = "finding traffic: 1 of 9 confirmed writes was lost"
 RENAME_LOST = f"{LOST}\nfault 1.0 db loses its power, and lost changes of dump.rdb, temp-1.rdb"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(1800)
 @pytest.mark.usefixtures("needs_root", "docker_cli", "crun")
 def test_the_common_recipe_finds_that_redis_loses_a_saved_write(tmp_path: Path) -> None:

@@ -58,6 +58,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if item.get_closest_marker("alone") and not _names_alone(item.path):
             raise pytest.UsageError(f"{item.nodeid} would never run: write pytest.mark.alone in its own file")
+        if item.get_closest_marker("release"):
+            item.add_marker(pytest.mark.long)
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
