@@ -157,7 +157,7 @@ def test_a_new_lab_with_a_program_works(tmp_path):
     assert verify(tmp_path / "mine", 0) == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_notes_name_each_mutant_that_keeps_its_points():
     """Tries only lab 9. `python -m tests.tools.mutants` tries the others, which takes much longer."""
     assert [name for name, run in grades("9") if not agrees_with_notes("9", name, run)] == []

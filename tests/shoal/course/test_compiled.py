@@ -13,6 +13,7 @@ from shoal.course.submissions import add_starter_library
 from shoal.course.workplace import StudentLabFolder
 from shoal.maelstrom.programs.compiled.builder import BuildError, CompilerRunner
 from shoal.maelstrom.programs.launcher import StartError
+from tests.shoal.course.cases import by_suite
 from tests.support.compilers import compiler_for
 
 pytestmark = pytest.mark.timeout(400)  # Go's first build takes a minute
@@ -31,8 +32,7 @@ def graded(folder: Path, language: str, text: str | None = None) -> Grade:
     return grade(place.create_grading_job())
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("language", NAMES)
+@pytest.mark.parametrize("language", by_suite(NAMES, long=["go"]))
 def test_lab_10_gets_full_points_on_virtual_time(language: str, tmp_path: Path) -> None:
     with compiler_for(NAMES[language]):
         found = graded(tmp_path, language, (RIGHT / f"broadcast{Path(NAMES[language]).suffix}").read_text())

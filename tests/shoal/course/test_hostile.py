@@ -78,7 +78,11 @@ docker run --rm -v /shoal/site:/m alpine touch /m/planted.py
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize(
     ("lab", "file", "attacks"),
-    [("9", "main.py", PROGRAMS), ("1", "answer.sh", SCRIPTS), ("1", "answer.sh", REAL_SCRIPTS)],
+    [
+        ("9", "main.py", PROGRAMS),
+        ("1", "answer.sh", SCRIPTS),
+        pytest.param("1", "answer.sh", REAL_SCRIPTS, marks=pytest.mark.release),
+    ],
     ids=["programs", "stubs", "guest"],
 )
 @pytest.mark.long
@@ -149,9 +153,13 @@ def test_real_containers_reach_no_file_and_no_server_of_the_teacher(
 @pytest.mark.parametrize(
     ("command", "limit", "value"),
     [
-        ("dd if=/dev/zero of=/big bs=1M", "SHOAL_GUEST_MEMORY_MB", "500"),
+        pytest.param(
+            "dd if=/dev/zero of=/big bs=1M", "SHOAL_GUEST_MEMORY_MB", "500", marks=pytest.mark.release
+        ),
         ("dd if=/dev/zero of=/dev/null bs=450M count=1", "SHOAL_GUEST_MEMORY_MB", "500"),
-        ("dd if=/dev/zero of=/dev/null bs=1", "SHOAL_GUEST_SECONDS", "30"),
+        pytest.param(
+            "dd if=/dev/zero of=/dev/null bs=1", "SHOAL_GUEST_SECONDS", "30", marks=pytest.mark.release
+        ),
     ],
     ids=["disk", "memory", "time"],
 )

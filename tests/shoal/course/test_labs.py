@@ -11,7 +11,7 @@ from shoal.course.loading.load import LABS, ORDER, LabFile, built_in_labs, find,
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files, untested_checks, verify, wrong_answers
-from tests.support.choice import sampled
+from tests.shoal.course.cases import by_suite
 from tests.support.terminal import terminal
 from tests.verdicts.ways import crash
 
@@ -32,20 +32,21 @@ def test_the_course_has_whole_labs_in_a_good_order() -> None:
     assert len({load(find("8")).placeholder_values(seed)["cause"] for seed in SEEDS}) == 4
 
 
-@pytest.mark.parametrize("seed", sampled(SEEDS[:2], "0"))
-@pytest.mark.parametrize("name", sampled(NAMES[:8], "01-pieces", "05-overlay"))
+@pytest.mark.parametrize("seed", by_suite(SEEDS[:2], ordinary=[0], long=[]))
+@pytest.mark.parametrize("name", by_suite(NAMES[:8], ordinary=["01-pieces"], long=NAMES[1:8]))
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
 
 @pytest.mark.parametrize("seed", SEEDS[2:])
-@pytest.mark.long
+@pytest.mark.release
 def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cli: str) -> None:
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize("name", NAMES[8:18])
-@pytest.mark.long
+@pytest.mark.parametrize(
+    "name", by_suite(NAMES[8:18], long=[name for name in NAMES[8:18] if name != "14-raft"])
+)
 def test_each_program_gets_its_grade(name: str) -> None:
     """Only the first lab has its mistakes graded whole. test_programs.py plays those of the others."""
     assert verify(find(name), 0, only_solution=name != NAMES[8]) == []
@@ -53,13 +54,11 @@ def test_each_program_gets_its_grade(name: str) -> None:
 
 @pytest.mark.parametrize(
     ("name", "option"),
-    [
-        ("01-pieces", ""),
-        *((name, "") for name in NAMES[1:8]),
-        ("05-overlay", "--live"),
-    ],
+    by_suite(
+        [*((name, "") for name in NAMES[:8]), ("05-overlay", "--live")],
+        long=[("01-pieces", ""), ("06-services", ""), ("05-overlay", "--live")],
+    ),
 )
-@pytest.mark.long
 def test_a_student_types_the_text_and_then_the_solution(
     name: str, option: str, tmp_path: Path, docker_cli: str
 ) -> None:

@@ -1,5 +1,6 @@
 """Labs 19 and 20: their grades, each line of their solutions, and what their captures show."""
 
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ from shoal.course.loading.load import find, load
 from shoal.course.students import SCRIPT, derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import SOLUTION, solution_files, untested_checks, verify
+from tests.shoal.course.cases import by_suite
 from tests.shoal.course.test_labs import BLOCK
 from tests.support.terminal import terminal
 
@@ -35,7 +37,7 @@ def test_each_answer_gets_its_grade(name: str, docker_cli: str) -> None:
 
 
 @pytest.mark.parametrize(("name", "number"), LINES)
-@pytest.mark.long
+@pytest.mark.release
 def test_a_solution_without_one_line_loses_points(name: str, number: int, docker_cli: str) -> None:
     files = solution_files(find(name), 0)
     lines = files[SCRIPT].splitlines(keepends=True)
@@ -45,9 +47,10 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
     assert any(mark.state == "failed" and mark.points_max for mark in found.marks)
 
 
-@pytest.mark.parametrize("option", ["", "--live"])
-@pytest.mark.parametrize("name", NAMES)
-@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "option"),
+    by_suite(product(NAMES, ["", "--live"]), long=[("19-routing", "--live"), ("20-ipv6", "")]),
+)
 def test_a_student_types_the_text_and_solves_the_lab(
     name: str, option: str, tmp_path: Path, docker_cli: str, tshark: str
 ) -> None:

@@ -12,7 +12,8 @@ from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import LABS, built_in_labs, find, load
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files, wrong_answers
-from tests.support.choice import one_in, sampled
+from tests.shoal.course.cases import by_suite
+from tests.support.choice import one_in
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +36,12 @@ def lost_by(lab: str, name: str, text: str) -> str:
 
 
 @pytest.mark.parametrize(
-    "name", sampled(MISTAKES, "14-raft: votes of earlier terms count", "14-raft: a client waits for an index")
+    "name",
+    by_suite(
+        MISTAKES,
+        ordinary=["14-raft: votes of earlier terms count", "14-raft: a client waits for an index"],
+        long=list(MISTAKES)[::6],
+    ),
 )
 def test_each_planted_mistake_gets_its_reason(name: str, tmp_path: Path) -> None:
     """Plays only the runs that can give the reason. `shoal lab verify` plays all, which takes minutes."""
@@ -76,7 +82,7 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
     }
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     "styles",
     [
@@ -92,7 +98,7 @@ def test_a_raft_in_another_style_gets_full_points(styles: str) -> None:
     assert lost_by("14", "main.py", text) == ""
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(("lab", "file"), [("12", "five_a_second.js"), ("14", "raft.js")])
 @pytest.mark.timeout(900)
 def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node_js: str) -> None:

@@ -15,6 +15,7 @@ from shoal.course.submissions import read_student_work, write_files
 from shoal.course.teacher import formats, pages
 from shoal.course.teacher.verify import solution_files
 from shoal.node.errors import Unavailable
+from tests.shoal.course.cases import by_suite
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("docker_cli")]
 CLUSTER_LABS = [folder.name for folder in built_in_labs() if (folder / "solution/answer.sh").exists()]
@@ -111,18 +112,16 @@ def no_guest(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shoal.course.grading.prepare_boot", refuse)
 
 
-@pytest.mark.long
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("lab", CLUSTER_LABS)
+@pytest.mark.parametrize("lab", by_suite(CLUSTER_LABS, long=["05-overlay"]))
 def test_each_solution_has_all_points_with_real_programs(lab: str, guest_kernel: None) -> None:
     solution = job(lab, {})
     found = regrade_if_needed(solution, Grading(solution.make_grade_with_checks_skipped(""), gaps=("a gap",)))
     assert found.grade.passed, found
 
 
-@pytest.mark.long
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", ANSWERS)
+@pytest.mark.parametrize("name", by_suite(ANSWERS, long=["compose with a build", "other images and tools"]))
 def test_an_unusual_right_answer_has_all_points(name: str, guest_kernel: None) -> None:
     found = grade(job(*ANSWERS[name]), print)
     assert found.passed, formats.as_json(found)

@@ -10,9 +10,9 @@ from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile, find
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files
+from tests.shoal.course.cases import by_suite
 from tests.shoal.course.commit_mistakes import MISTAKES, RIGHT, with_mistake
 from tests.shoal.course.test_fair_grades import mark_in
-from tests.support.choice import sampled
 
 LAB = """
 title: Own
@@ -108,11 +108,18 @@ def fails_a_search(program, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sampled(MISTAKES, "an abort that overtakes its prepare is ignored"))
+@pytest.mark.parametrize(
+    "name",
+    by_suite(
+        MISTAKES,
+        ordinary=["an abort that overtakes its prepare is ignored"],
+        long=["the decision is saved after it is sent"],
+    ),
+)
 def test_the_search_finds_a_mistake_in_another_style_of_commit(name, tmp_path):
     assert fails_a_search(with_mistake(name), tmp_path)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_that_style_passes_without_a_mistake(tmp_path):
     assert not fails_a_search(RIGHT, tmp_path)

@@ -91,6 +91,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     assert reason.endswith("What has changed: the scenario; the file app/new (new)")
 
 
+@pytest.mark.release
 def test_seeds_find_a_race(sh):
     (sh.folder / "it.yaml").write_text(RACE)
     result = sh.sim("it.yaml --seeds 30", 1)

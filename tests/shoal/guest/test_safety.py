@@ -94,7 +94,7 @@ def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
     )
 
 
-@pytest.mark.parametrize("source", ["", DISTRIBUTION])
+@pytest.mark.parametrize("source", ["", pytest.param(DISTRIBUTION, marks=pytest.mark.release)])
 def test_a_run_repeats_only_with_a_kernel_from_the_same_source(sh, source):
     build_guest_kernel(KernelSource(source))
     (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")

@@ -223,6 +223,7 @@ def test_her_image_comes_from_her_engine_once(tmp_path: Path, engine, monkeypatc
     assert contents(tmp_path / "again") == contents(tmp_path / "grades")
 
 
+@pytest.mark.release
 def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:
     assert not verify(TEMPLATE, 0)
 
