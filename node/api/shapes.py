@@ -10,7 +10,7 @@ from typing import Any
 from ..errors import InvalidParameter
 from .fields import JsonFieldReader
 
-type Shape = Mapping[str, "Callable[[JsonFieldReader, str], Any] | Shape | tuple[Shape]"]
+type Shape = Mapping[str, Callable[[JsonFieldReader, str], Any] | Shape | tuple[Shape]]
 """For each key: a function that reads it, the shape of an object, or the shape of a list's objects."""
 
 TEXT, FLAG, NUMBER, NUMBERS = (

@@ -13,7 +13,7 @@ _REQUEST, _NESTED, _TYPE_MASK = 0x1, 0x8000, 0x3FFF
 _ERROR, _DONE = 2, 3
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
 
-type Attributes = Sequence[tuple[int, "int | str | bytes | Attributes"]]
+type Attributes = Sequence[tuple[int, int | str | bytes | Attributes]]
 """Types with their values. A number is sent in 32 bits and in network byte order, as netfilter wants it."""
 
 

@@ -38,7 +38,7 @@ class AllocateNetworkResponse(msgspec.Struct, frozen=True):
     Options: dict[str, str] | None = None
 
 
-class Interface(msgspec.Struct, frozen=True):
+class EndpointInterface(msgspec.Struct, frozen=True):
     """An endpoint's IP and MAC addresses, as assigned by the engine or added by the plugin."""
 
     Address: str | None = None
@@ -70,10 +70,10 @@ class Interface(msgspec.Struct, frozen=True):
 class CreateEndpointResponse(msgspec.Struct, frozen=True):
     """The response to NetworkDriver.CreateEndpoint."""
 
-    Interface: Interface | None = None
+    Interface: EndpointInterface | None = None
 
 
-class InterfaceName(msgspec.Struct, frozen=True):
+class InterfaceNames(msgspec.Struct, frozen=True):
     """The name of the interface that a plugin created, and its name prefix in the container ("eth")."""
 
     SrcName: str | None = None
@@ -91,7 +91,7 @@ class StaticRoute(msgspec.Struct, frozen=True):
 class JoinEndpointResponse(msgspec.Struct, frozen=True):
     """The response to NetworkDriver.Join."""
 
-    InterfaceName: InterfaceName | None = None
+    InterfaceName: InterfaceNames | None = None
     Gateway: str | None = None
     StaticRoutes: tuple[StaticRoute, ...] | None = None
     DisableGatewayService: bool | None = None

@@ -21,7 +21,7 @@ class SafeHtml(str):
     __slots__ = ()
 
 
-type Content = "str | int | float | Iterable[Content] | None"
+type Content = str | int | float | Iterable[Content] | None
 
 
 def tag(name: str, /, *content: Content, **attributes: str | float | None) -> SafeHtml:

@@ -28,7 +28,7 @@ from shoal.judge.isolation.graph import DependencyGraph, Edge, EdgeKind
 
 type Cycle = tuple[Edge, ...]
 """Edges between transactions. Each begins where the one before it ends, and the first where the last ends."""
-type _Path = "tuple[Edge, _Path] | None"
+type _Path = tuple[Edge, _Path] | None
 EDGES_MAX = 200_000
 """The budget of one search, beyond two visits of each edge."""
 
