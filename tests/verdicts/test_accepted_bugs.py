@@ -120,7 +120,7 @@ def test_lagging_replica_is_one_bug_in_every_seed(model):
     assert {outcome(model, lagging(model, 0), lagging(model, seed)) for seed in range(1, 4)} == {"passed"}
 
 
-def test_broad_id_accepts_what_it_did_and_lists_each_bug():
+def test_broad_id_accepts_the_bugs_that_share_it_and_lists_each():
     calls = history("w1 w2 r1 r2 w3 r3 r r3 R3")
     (finding,) = judged("workload", "register", calls).verdict.findings
     assert broad_id(finding) == "stale-value:register:78274395"
@@ -136,7 +136,7 @@ def test_broad_id_accepts_what_it_did_and_lists_each_bug():
 def test_broad_id_covers_each_loss_that_the_judge_has_counted_in_it():
     calls = history("e1 e2 e3 e4 e5 d1 d3 d5 d")
     (finding,) = judged("printed", "queue", calls).verdict.findings
-    assert judged("printed", "queue", calls, [broad_id(finding)]).passed
+    assert judged("printed", "queue", calls, [failure_id(finding).partition("@")[0]]).passed
 
 
 def test_search_groups_one_bug_once_whatever_follows_it():
@@ -174,7 +174,7 @@ def test_loss_in_a_power_failure_excuses_any_part_but_no_later_loss():
     assert not judge("a1 a2 a3 a4 a5 R[5]", accepted).passed
     assert not judge("a1 a2 a3 a4 a5 a6 a7 R[1,2,3,5,7]", accepted).passed
     broad = judge("a1 a2 a3 a4 a5 a6 a7 R[1,2,3,5,7]", [accepted[0].partition("@")[0]])
-    assert (broad.passed, len({failure.exact_id for failure in broad.accepted})) == (True, 2)
+    assert (broad.passed, [failure.exact_id for failure in broad.accepted]) == (False, accepted)
 
 
 def test_replicas_with_another_order_hide_no_loss():

@@ -57,8 +57,8 @@ class BugSeparation:
     ) -> tuple[list[Finding], list[Finding]]:
         """Return the judge's ``findings`` with their names, and with ``finds_all`` the bugs behind them.
 
-        A hidden bug is also named after each finding whose id covered it in 0.7.0. Unless the findings
-        ``are_its_own``, they come from another history, and all bugs of this one count as hidden.
+        Unless the findings ``are_its_own``, they come from another history, and all bugs of this one count
+        as hidden.
         """
         found: list[Occurrence] = []
         own = findings if are_its_own else ()
@@ -76,14 +76,6 @@ class BugSeparation:
         hidden = []
         for occurrence in _examples(found, shown) if finds_all else ():
             names = _likeliest_first(occurrence, certain)
-            was_seen = are_its_own and any(
-                _occurrence_of(finding, [occurrence]) for finding in self.judged.verdict.findings
-            )
-            broad = [
-                BugName(finding.judged_as or finding.kind, "", finding.cause, finding.symptom)
-                for finding in findings
-                if was_seen or finding.judged_as == names[0].kind
-            ]
             operations = (*filter(None, [occurrence.since]), *occurrence.operations)
             hidden.append(
                 Finding(
@@ -93,7 +85,7 @@ class BugSeparation:
                     tuple(operation for operation in operations if operation.client),
                     judged_as=names[0].kind,
                     cause=names[0].cause,
-                    names=(*names, *broad),
+                    names=names,
                 )
             )
         return named, hidden

@@ -8,7 +8,7 @@ from fractions import Fraction
 from msgspec import structs
 
 from shoal.judge.values import counted
-from shoal.judge.verdict import BugName, Finding, Verdict
+from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.failure_ids import names_up_to
@@ -76,8 +76,7 @@ def _losses_by_status(finding: Finding, samples: Sequence[Sample], allowed: floa
     while sum(map(len, others)) > allowed:
         group = others.pop()
         text = f"{finding.subject}: {counted(len(group), 'more request')} failed: {group[-1].said}"
-        names = (*names_up_to(len(group), "requests"), BugName(finding.kind, "", finding.cause))
-        facts = replace(sample_failure(group[-1]), names=names)
+        facts = replace(sample_failure(group[-1]), names=names_up_to(len(group), "requests"))
         yield facts.as_finding("traffic", text, group[-1].ended, finding.subject)
 
 

@@ -4,13 +4,12 @@ Most accepted failures waive their check. But one that leaves the system down ha
 the data, so that run is undecided. search/detours.py then plays the seed again without the guilty fault.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection
 from dataclasses import replace
 
 from msgspec import structs
 
-from shoal.judge.bugs.terms import SOME_LOST
-from shoal.judge.verdict import BugName, DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.causes import harm_of
 from shoal.scenario.results.failure_ids import accepting_id, failure_id
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
@@ -55,24 +54,10 @@ def with_accepted_failures(result: Result, ids: Collection[str]) -> Result:
 def _with_each_bug_once(outcome: CheckOutcome, ids: Collection[str]) -> CheckOutcome:
     """Keep one finding of each bug in a history. Only now are the ids known, as they depend on the faults."""
     first: dict[object, Finding] = {}
-    for number, finding in enumerate(_with_broad_ids(outcome.verdict.findings)):
+    for number, finding in enumerate(outcome.verdict.findings):
         bug = failure_id(finding), accepting_id(finding, ids)
         first.setdefault(bug if finding.judged_as else number, finding)
     return structs.replace(outcome, verdict=replace(outcome.verdict, findings=tuple(first.values())))
-
-
-def _with_broad_ids(findings: Sequence[Finding]) -> Iterator[Finding]:
-    """Let a broad id cover what it did in 0.7.0: all of its bug, and later losses after any fault."""
-    fault = next((finding.symptom for finding in findings if finding.judged_as == SOME_LOST.kind), "")
-    for finding in findings:
-        names = [
-            replace(name, symptom=fault) if name.kind == SOME_LOST.kind and not name.place else name
-            for name in finding.names
-        ]
-        if finding.judged_as and names:
-            first = next(other for other in findings if other.names[:1] == finding.names[:1])
-            names.append(BugName(first.judged_as or first.kind, "", first.cause, first.symptom))
-        yield replace(finding, names=tuple(names))
 
 
 def _without_accepted(outcome: CheckOutcome, ids: Collection[str], outage: Finding | None) -> CheckOutcome:

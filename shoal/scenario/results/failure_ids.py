@@ -2,7 +2,7 @@
 
 An id such as `exit:db:5f0c2a91@429` has a kind, a subject, a digest and a place. For an exit, the digest
 covers the exit code and the program's error report. The place tells apart the bugs that share a digest.
-Without it, the id is broad: it covers them all, as in 0.7.0. Words are only compared, and never interpreted.
+Without it, the id is broad: it covers them all. Words are only compared, and never interpreted.
 """
 
 import hashlib
@@ -86,7 +86,7 @@ def failure_id(finding: Finding) -> str:
 
 
 def broad_id(finding: Finding) -> str:
-    """Return a finding's id in 0.7.0. A crash and a refusal to start share it if their reports are equal."""
+    """Return an id without a place. A crash and a refusal to start share it if their reports are equal."""
     subject = subject_without_replica(finding)
     name = _slug(subject.partition(" ")[0]) or "run"
     if finding.exit_digest:
@@ -98,7 +98,7 @@ def broad_id(finding: Finding) -> str:
 def accepting_id(finding: Finding, ids: Collection[str]) -> str | None:
     """Return the one of the accepted ``ids`` that covers a finding, if any."""
     covering = [_id_of(finding, name) for name in finding.names]
-    covering += broad_id(finding), failure_id(finding).partition("@")[0]
+    covering.append(failure_id(finding).partition("@")[0])
     return next((identity for identity in covering if identity in ids), None)
 
 

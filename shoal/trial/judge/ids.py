@@ -5,12 +5,10 @@ covers the bugs of that kind at all places. Ids need no quotes in a shell, and h
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
 from shoal.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
-from shoal.trial.options import TryCommandOptions
-from shoal.trial.result import TESTS
 
 UNEXPLAINED = "unexplained"
 """Stands for the kind in the id of harm whose cause is unknown."""
@@ -43,21 +41,6 @@ def broad_id(exact: str) -> str:
 def is_covered(exact: str, accepted: Iterable[str]) -> bool:
     """Return whether one of the ``accepted`` ids covers a finding."""
     return not {exact, broad_id(exact)}.isdisjoint(map(known_secrets.mask_id, accepted))
-
-
-def is_accepted(exact: str, options: TryCommandOptions) -> bool:
-    """Return whether `--accept` covers a finding, under its id or one that an earlier release gave it."""
-    return any(is_covered(name, options.accepted) for name in (exact, *_released_ids(exact, options.tester)))
-
-
-def _released_ids(exact: str, tester: str) -> Iterator[str]:
-    """Up to 0.7, tests counted as the service of `--in`, and their requests to it were not seen."""
-    broad, at, place = exact.partition("@")
-    kind, service, *rest = *broad.split(":"), ""
-    if tester and service == _join([TESTS]):
-        yield _join([kind, tester, *rest]) + at + place
-    elif tester and (kind, service) == ("unsafe-retry", _join([tester])):
-        yield ":".join([f"{broad}@{BACKGROUND}", *place.split(":")[1:]])
 
 
 def place_of(site: CallSite, *, is_one_write: bool = False) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from typing import Any
 
 from shoal.scenario.schema.saved_finding import ERROR_KINDS
 from shoal.trial.findings import TryFinding
-from shoal.trial.judge.ids import finding_id, is_accepted
+from shoal.trial.judge.ids import finding_id, is_covered
 from shoal.trial.options import TryCommandOptions
 
 REMEDIES = {
@@ -66,7 +66,7 @@ def new_finding(  # noqa: PLR0913 - the parts of an id
 
 def fails_run(finding: TryFinding, options: TryCommandOptions) -> bool:
     """Return whether a finding fails the run under `--fail-on` and `--accept`."""
-    if is_accepted(finding.id, options):
+    if is_covered(finding.id, options.accepted):
         return False
     if finding.severity == "error" or options.fail_on == "warnings":
         return True

@@ -1,6 +1,5 @@
 """Collects what `shoal try` learns, and keeps one finding for each cause."""
 
-import dataclasses
 import math
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -12,7 +11,7 @@ from shoal.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
 from shoal.trial.judge.conclusions import Judgement, Measured, OpenQuestion
-from shoal.trial.judge.ids import broad_id, is_accepted, is_covered
+from shoal.trial.judge.ids import broad_id, is_covered
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.named_files import NamedFiles
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
@@ -75,8 +74,7 @@ class ResultRecorder:
             seen.id for seen in self.result.unexplained
         ]
         for accepted in self._options.accepted:
-            only_this = dataclasses.replace(self._options, accepted=(accepted,))
-            covered = [exact for exact in reported if is_accepted(exact, only_this)]
+            covered = [exact for exact in reported if is_covered(exact, [accepted])]
             if len(covered) > 1:
                 self.add_notes(f"{accepted} covers {len(covered)} findings: {', '.join(covered)}")
             elif not (covered or self.result.stopped):
@@ -97,7 +95,7 @@ class ResultRecorder:
             seen = replace(
                 question.seen,
                 experiment=judgement.row.name,
-                is_accepted=is_accepted(question.seen.id, self._options),
+                is_accepted=is_covered(question.seen.id, self._options.accepted),
             )
             self._questions.append(OpenQuestion(seen, question.is_explained_by))
             self.named_files.keep(seen.output)
@@ -115,7 +113,7 @@ class ResultRecorder:
             return
         finding = replace(
             finding,
-            is_accepted=is_accepted(finding.id, self._options),
+            is_accepted=is_covered(finding.id, self._options.accepted),
             fails_run=fails_run(finding, self._options),
             found_s=round(self.elapsed_s, 1),
         )

@@ -14,7 +14,7 @@ from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.judge.breakage import describe_breakage, is_leftover, symptom_of
 from shoal.trial.judge.conclusions import Case, OpenQuestion
 from shoal.trial.judge.harm import Harm
-from shoal.trial.judge.ids import BACKGROUND, UNEXPLAINED, broad_id, finding_id, is_accepted, place_of
+from shoal.trial.judge.ids import BACKGROUND, UNEXPLAINED, broad_id, finding_id, is_covered, place_of
 from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.records import Breakage, FailedWithoutFault, KnownCause, Leftovers, UnclearExit
 from shoal.trial.result import TESTS
@@ -48,7 +48,7 @@ def _would_hide_errors(harm: Harm, found: TryFinding, case: Case) -> bool:
     """Return whether an accepted finding of wrong data is all that stands for requests that keep failing."""
     if harm.effect != "no-recovery" or any(call.fault for call in harm.run.calls):
         return False
-    is_accepted_data = found.kind in _WRONG_DATA and is_accepted(found.id, case.options)
+    is_accepted_data = found.kind in _WRONG_DATA and is_covered(found.id, case.options.accepted)
     return is_accepted_data and any(map(case.usual.is_in_trouble, harm.run.requests))
 
 
@@ -58,7 +58,7 @@ def _is_outage_behind(harm: Harm, found: TryFinding, case: Case) -> bool:
         return False
     if any(call.fault for call in harm.run.calls) and any(site.parent for site in harm.sites):
         return False
-    if not (harm.missing and is_accepted(found.id, case.options)):
+    if not (harm.missing and is_covered(found.id, case.options.accepted)):
         return True
     return any(found.service in write.site.link for write in harm.missing)
 

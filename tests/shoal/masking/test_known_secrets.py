@@ -11,7 +11,6 @@ from shoal.masking.known import KnownSecrets, UnknownSecret
 from shoal.masking.rules import Source
 from shoal.scenario.results.result import Result
 from shoal.trial.result import TryCommandResult
-from tests.promises import baseline
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
 from tests.support.choice import one_in
 
@@ -60,25 +59,14 @@ def test_a_word_of_the_source_that_no_report_needs_is_masked_everywhere(password
     assert masked == "the login with <secret:DB_PASSWORD> has failed"
 
 
-def test_no_password_garbles_a_promised_key_of_a_report():
-    surface = baseline.read(baseline.BASELINE)
-    trees = [surface["live"]["play"], *(surface["simulated"][name] for name in ("sim", "try", "judge"))]
-    keys = set()
-    while trees:
-        keys.update(key for key in trees[-1] if key.isidentifier())
-        trees.extend(trees.pop().values())
-    assert "verdict" in keys
-    for key in keys:
-        document = f'{{"{key}": 1}}'
-        assert knowing({"DB_PASSWORD": key}).mask_json(document) == document, "add it to report_words.txt"
-
-
 @pytest.mark.parametrize("result", [Result, TryCommandResult])
-def test_no_password_garbles_a_key_that_is_not_yet_promised(result):
+def test_no_password_garbles_a_key_of_a_report(result):
     structs = msgspec.json.schema(result, schema_hook=lambda _: {"type": "object"})["$defs"]
     printed_whole = structs.keys() - ({"Verdict", "Finding", "Harm"} if result is Result else set())
     keys = {key for name in printed_whole for key in structs[name].get("properties", ())}
     assert "title" in keys
+    # `as_json` adds these to the fields.
+    keys |= {"exchanges", "failures", "harm", "headline", "packets", "passed", "seen_at", "undecided"}
     garbled = [key for key in sorted(keys) if key not in knowing({"DB_PASSWORD": key}).mask_json(f'"{key}"')]
     assert garbled == [], "add them to report_words.txt"
 

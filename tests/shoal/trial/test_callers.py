@@ -2,7 +2,6 @@
 
 import asyncio
 from contextlib import suppress
-from dataclasses import replace
 from unittest import mock
 
 import pytest
@@ -15,8 +14,7 @@ from shoal.trial.evidence.timeline import TimedTest, Timeline
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.causes import suspected_finding
 from shoal.trial.judge.harm import Harm
-from shoal.trial.judge.ids import finding_id, is_accepted
-from shoal.trial.options import TryCommandOptions
+from shoal.trial.judge.ids import finding_id
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.result import TESTS
 from shoal.trial.saved import experiments_to_replay
@@ -159,22 +157,6 @@ def test_a_service_that_no_test_reaches_is_not_tested():
     effects = {row.service: row.effect for row in result.rows}
     assert effects == {"admin": "not checked", "db": "fails meanwhile", "web": "fails meanwhile"}
     assert ("whether admin works" in gaps_of(result), result.verdict.word) == (True, "passed")
-
-
-@pytest.mark.parametrize(
-    ("caller", "place", "old"),
-    [
-        (TESTS, ["background"], "unsafe-retry:web:db:RPUSH"),
-        (TESTS, ["background"], "unsafe-retry:web:db:RPUSH@background"),
-        ("web", ["POST /notes"], "unsafe-retry:web:db:RPUSH@background"),
-    ],
-)
-def test_an_id_from_when_the_tests_counted_as_their_service_is_still_accepted(caller, place, old):
-    exact, options = (
-        finding_id("unsafe-retry", caller, "db", "RPUSH", place),
-        TryCommandOptions(accepted=(old,)),
-    )
-    assert (is_accepted(exact, replace(options, tester="web")), is_accepted(exact, options)) == (True, False)
 
 
 def test_a_finding_that_was_saved_when_the_tests_counted_as_their_service_is_played():
