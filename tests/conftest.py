@@ -26,6 +26,7 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         pluginmanager.import_plugin("tests.support.fixtures")
         pluginmanager.import_plugin("tests.support.collection")
         pluginmanager.import_plugin("tests.support.session")
+        pluginmanager.import_plugin("tests.support.patched_command")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -46,7 +46,6 @@ def test_in_the_simulator(jails) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.parametrize("path", ["switchboard", "fast-path"])
 def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.MonkeyPatch, path: str) -> None:
     need_command("crun", "crun")

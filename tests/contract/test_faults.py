@@ -346,7 +346,6 @@ def test_on_simulated_programs(jails, simulated: Bench, case: str) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.parametrize("case", CONTRACTS)
 def test_on_real_programs(live: Bench, case: str) -> None:
     keeps(live, case)
@@ -368,7 +367,6 @@ def test_bulk_tcp_of_simulated_programs(jails, simulated: Bench, case: str) -> N
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.parametrize("case", bulk_tcp.CASES)
 def test_bulk_tcp_of_real_programs(live: Bench, case: str) -> None:
     bulk_tcp.upload_through(live, *bulk_tcp.CASES[case])

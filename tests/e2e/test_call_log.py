@@ -111,7 +111,6 @@ async def check_calls(testbed: LiveTestbed, log: CallLog, port: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.alone
 def test_calls_are_logged_and_hit_also_after_a_host_has_restarted(namespaces, tmp_path, monkeypatch) -> None:
     need_command("crun", "crun")
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path / "home"))

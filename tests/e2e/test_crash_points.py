@@ -144,8 +144,7 @@ while True:
 """
 
 
-@pytest.mark.parametrize("disk", ["strict", "ext4"])
-@pytest.mark.alone
+@pytest.mark.parametrize("disk", [pytest.param("strict", marks=pytest.mark.ignores_load), "ext4"])
 def test_a_finding_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
     point = {"when": "after", "call": "sync", "nth": 2, "within": f"{TIMEOUT_S}s"}
     program = ["python", "-c", REPLACES_WITHOUT_SYNC]

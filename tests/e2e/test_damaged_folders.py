@@ -6,7 +6,11 @@ import pytest
 
 from tests.verdicts.ways import typed
 
-pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("fuse", "namespaces", "lab_home")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.ignores_load,
+    pytest.mark.usefixtures("fuse", "namespaces", "lab_home"),
+]
 KILL = {"do": "kill", "container": "db", "for": "100ms"}
 WAIT = {"do": "wait", "until": "write"}
 SCENARIO = {

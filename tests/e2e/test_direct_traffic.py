@@ -147,7 +147,7 @@ timeline:
 """
 
 
-@pytest.mark.alone
+@pytest.mark.ignores_load
 def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
     (tmp_path / "s.yaml").write_text(SCENARIO % ("1m", "2m"))

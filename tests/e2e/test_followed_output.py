@@ -65,7 +65,7 @@ def test_the_judge_hears_removed_containers_and_tasks_but_no_strangers(cluster, 
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 def test_the_judge_hears_a_long_log_of_a_dead_host(own, real):
     scenario = parse("""
         title: x
@@ -147,7 +147,7 @@ def test_a_journal_that_is_gone_is_named_and_one_without_a_follower_goes(own):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 def test_warnings_of_compose_reach_a_script(own, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
     if not shutil.which("docker-compose"):

@@ -1,22 +1,20 @@
 """The commands of an incident's page, typed as they stand on a real cluster: each page on one of its own."""
 
+import os
 import subprocess
-from collections.abc import Iterator
-from concurrent.futures import Future
-from pathlib import Path
 
 import pytest
 
 from shoal.scenario.incidents.incident import IncidentExplanation, WalkthroughCommand, incident, names
-from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.e2e.in_order import check_order
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import with_warm_shoal
 
-BIN = Path(__file__).parents[2] / ".venv" / "bin"
 FIRST_BLOCK = 200
 """Of addresses; the pages have one each from here on. Clusters with a name have smaller ones."""
 PAGES = {name: incident(name).page for name in names()}
 
-pytestmark = [pytest.mark.alone, pytest.mark.long]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "docker_cli")]
 
 SEEN = {
     "address-exhaustion": ("no available IPv4 addresses", '"10.0.9.6/29"', "/10.0.9.6", "1 packets received"),
@@ -123,13 +121,9 @@ class Shell:
     Its answer for a node is always the same, so it is asked once for each.
     """
 
-    def __init__(self, name: str, environment: Environment) -> None:
+    def __init__(self, name: str) -> None:
         self._block = FIRST_BLOCK + list(PAGES).index(name)
-        self._docker_environment_for_socket = {
-            **environment,
-            "PATH": f"{BIN}:{environment['PATH']}",
-            "SHOAL_CLUSTER": name,
-        }
+        self._environment = with_warm_shoal(os.environ) | {"SHOAL_CLUSTER": name}
         self._pointing: dict[str, str] = {}
         """By node: what `shoal env` prints."""
 
@@ -145,7 +139,7 @@ class Shell:
             capture_output=True,
             text=True,
             timeout=TIMEOUT_S,
-            env=self._docker_environment_for_socket,
+            env=self._environment,
             check=False,
         )
         said = done.stdout + done.stderr
@@ -163,20 +157,6 @@ class Shell:
             self.type(WalkthroughCommand(run="shoal down"))
 
 
-def walked(name: str, environment: Environment) -> str:
-    return Shell(name, environment).walk(PAGES[name])
-
-
-Said = dict[str, Future[str]]
-
-
-@pytest.fixture(scope="module")
-def walks(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str) -> Iterator[Said]:
-    """What was said on each page, as it comes in."""
-    with side_by_side(request, "name", walked) as coming:
-        yield coming
-
-
 @pytest.mark.parametrize("name", PAGES)
-def test_an_incident_can_be_made_diagnosed_and_fixed(name: str, walks: Said) -> None:
-    check_order(walks[name].result(), SEEN[name])
+def test_an_incident_can_be_made_diagnosed_and_fixed(name: str) -> None:
+    check_order(Shell(name).walk(PAGES[name]), SEEN[name])

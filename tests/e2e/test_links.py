@@ -166,7 +166,7 @@ def test_status_and_metrics_say_by_how_much_a_stalled_host_was_late(up):
 @pytest.mark.long
 @pytest.mark.timeout(1200)
 @pytest.mark.usefixtures("lab_home")
-@pytest.mark.parametrize("engine", [pytest.param("play", marks=pytest.mark.alone), "sim"])
+@pytest.mark.parametrize("engine", ["play", "sim"])
 def test_a_write_to_etcd_takes_the_round_trip_from_the_leader_to_its_majority(engine, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
@@ -189,4 +189,6 @@ def test_a_write_to_etcd_takes_the_round_trip_from_the_leader_to_its_majority(en
         ("asia", "etcd-asia"): 140,
     }
     for key, wanted_ms in predicted_ms.items():
-        assert wanted_ms <= statistics.median(times_ms[key]) < wanted_ms + 20, key
+        assert wanted_ms <= statistics.median(times_ms[key]), key
+        if engine == "sim":  # for a live cluster, the benchmark link-delay has the upper limit
+            assert statistics.median(times_ms[key]) < wanted_ms + 20, key

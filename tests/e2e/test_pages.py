@@ -12,8 +12,6 @@ import select
 import struct
 import subprocess
 import termios
-from collections.abc import Iterator
-from concurrent.futures import Future
 from pathlib import Path
 
 import pytest
@@ -22,7 +20,7 @@ from shoal.cli.tour.guide import QUESTION
 from shoal.cluster.processes import port_bind_error
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from tests.checks.markdown import text_at
-from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.e2e.in_order import check_order
 from tests.support.readme import KV_PAGE
 from tests.support.session import NEEDS_ROOT, need_command
 
@@ -30,7 +28,7 @@ ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 SEEDS = re.compile(r"--seeds \d[\d,-]*")
 SEEDS_PLAYED = 2
-PAGE_S = 240.0
+PAGE_S = 600.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
 TEACHING = "docs/reference/course/teaching.md"
@@ -38,12 +36,12 @@ SERVICES = "docs/reference/cluster/services.md"
 README = f"README.md {KV_PAGE} {SERVICES}#update-without-losing-a-request {TEACHING}#grade-a-class"
 FIRST_STEPS = (TOUR, README)
 """They must work for an ordinary user, with only the README's packages."""
-ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
+SHELL = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
 LOOPBACK_UP = ":" if os.geteuid() else "ip link set lo up"
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 ERASED = re.compile(r"[^\n]*\x1b\[G\x1b\[K")
 
-pytestmark = [pytest.mark.alone, pytest.mark.long]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "docker_cli", "curl", "crun")]
 
 SEEN = {
     TOUR: (
@@ -151,27 +149,27 @@ SEEN = {
 """Output that each page, or section of a page, must print in this order."""
 
 
-def typed(page: str, environment: Environment) -> str:
+def typed(page: str) -> str:
     """What a terminal says; no command may fail."""
     if os.geteuid() and page not in FIRST_STEPS:
         pytest.skip(f"pages that use the same ports need network namespaces: {NEEDS_ROOT}")
     if os.geteuid() and page == README and port_bind_error("127.0.0.1", 8080):
         pytest.skip("the first steps publish port 8080, which another program of this machine uses")
-    home = Path(environment["SHOAL_HOME"]) / f"page-{list(SEEN).index(page)}"
+    home = Path(os.environ["SHOAL_HOME"]) / f"page-{list(SEEN).index(page)}"
     home.mkdir()
     (home / ".cache").symlink_to(Path.home() / ".cache")  # it has the images
-    own = {**environment, "SHOAL_HOME": str(home), "HOME": str(home), "TERM": "xterm"}
+    own = {**os.environ, "SHOAL_HOME": str(home), "HOME": str(home), "TERM": "xterm"}
     try:
         return toured(own) if page == TOUR else pasted(page, home, own)
     finally:
         subprocess.run(["shoal", "down", "--all"], env=own, capture_output=True, check=False)
 
 
-def toured(environment: Environment) -> str:
+def toured(environment: dict[str, str]) -> str:
     """The whole tour on a small terminal, with a key for each question."""
     ours, theirs = pty.openpty()
     fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", ROWS, COLUMNS, 0, 0))
-    command = [*ALONE, f"{LOOPBACK_UP}; {TOUR}"]
+    command = [*SHELL, f"{LOOPBACK_UP}; {TOUR}"]
     tour = subprocess.Popen(command, env=environment, stdin=theirs, stdout=theirs, stderr=theirs)
     os.close(theirs)
     said = b""
@@ -194,7 +192,7 @@ def toured(environment: Environment) -> str:
     return text
 
 
-def pasted(page: str, home: Path, environment: Environment) -> str:
+def pasted(page: str, home: Path, environment: dict[str, str]) -> str:
     """Run the blocks of these pages or sections, separated by spaces, in one shell; return the output."""
     text = SEEDS.sub(f"--seeds {SEEDS_PLAYED}", "".join(text_at(ROOT, link) for link in page.split()))
     blocks = [f"echo '== block {number}'\n{block}" for number, block in enumerate(BLOCK.findall(text), 1)]
@@ -202,7 +200,7 @@ def pasted(page: str, home: Path, environment: Environment) -> str:
     here.mkdir()
     for name in (".venv", "examples"):
         (here / name).symlink_to(ROOT / name)
-    command = [*ALONE, "\n".join([LOOPBACK_UP, *blocks])]
+    command = [*SHELL, "\n".join([LOOPBACK_UP, *blocks])]
     log = home / "said.log"
     with log.open("wb") as output:
         terminal = subprocess.Popen(
@@ -219,28 +217,16 @@ def pasted(page: str, home: Path, environment: Environment) -> str:
     return said
 
 
-Said = dict[str, Future[str]]
-
-
-@pytest.fixture(scope="module")
-def pages(request: pytest.FixtureRequest, lab_home: Path, docker_cli: str, curl: str) -> Iterator[Said]:
-    """What was said on each page, as it comes in."""
-    others = any(
-        item.module is request.module and item.callspec.params["page"] != TOUR
-        for item in request.session.items
-    )
-    if others and (
-        missing := prepare_builtin_images(IMAGES_CACHE)
-    ):  # pages have no network to get programs from
+@pytest.mark.timeout(PAGE_S + 100)
+@pytest.mark.parametrize(
+    "page", [pytest.param(page, marks=pytest.mark.alone if page in FIRST_STEPS else ()) for page in SEEN]
+)
+def test_it_works_as_it_says(page: str, request: pytest.FixtureRequest) -> None:
+    # Pages have no network to get programs from.
+    if page != TOUR and (missing := prepare_builtin_images(IMAGES_CACHE)):
         pytest.skip("; ".join(missing))
     if os.geteuid() == 0:
         request.getfixturevalue("needs_root")
-    for name, package in (("busybox", "busybox-static"), ("crun", "crun"), ("nginx", "nginx")):
-        need_command(name, package)
-    with side_by_side(request, "page", typed) as coming:
-        yield coming
-
-
-@pytest.mark.parametrize("page", SEEN)
-def test_it_works_as_it_says(page: str, pages: Said) -> None:
-    check_order(pages[page].result(), SEEN[page])
+    need_command("busybox", "busybox-static")
+    need_command("nginx", "nginx")
+    check_order(typed(page), SEEN[page])

@@ -80,7 +80,7 @@ def test_a_scenario_passes_in_both_worlds_and_leaves_the_cluster_as_it_was(
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 def test_what_fails_is_told_with_its_packets_and_the_cluster_is_as_it_was(cluster: Cluster) -> None:
     scenario = parse(
         """

@@ -170,7 +170,8 @@ def test_a_script_gets_a_copy_and_a_warning(sh):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
+@pytest.mark.experiments("db: kill")
 @pytest.mark.timeout(600)
 def test_try_and_its_saved_scenario_work_on_a_copy(sh):
     sh.write(
@@ -179,7 +180,7 @@ def test_try_and_its_saved_scenario_work_on_a_copy(sh):
             "app": {**IDLE, "image": "redis:built-in"},
         }
     )
-    said = sh("cd app; shoal try --budget 30s --outage 3s --in app -- redis-cli -h db save || test $? = 3")
+    said = sh("cd app; shoal try --outage 3s --in app -- redis-cli -h db save || test $? = 3")
     assert said.index("a private copy of ./data") < said.find("] "), said
     assert "a private copy of ./data" in sh("cd app; fails shoal play shoal-try/no-restart-policy-db.yaml")
 
@@ -267,7 +268,6 @@ def test_no_request_or_reply_overtakes_a_file(sh, reads_changed_file):
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.timeout(600)
 def test_tests_in_a_service_that_only_waits_overwrite_their_old_results(sh):
     sh("cd app; mkdir results; echo old >results/out")
@@ -313,7 +313,6 @@ true
 
 
 @pytest.mark.long
-@pytest.mark.alone
 @pytest.mark.timeout(600)
 def test_the_containers_of_her_tests_work_on_the_copies(sh):
     hers = "site/a site/b site/c uploads/a named/a extra/a store/a"

@@ -51,6 +51,13 @@ def up(lab_home, docker_at):
         yield cluster
 
 
+def cases():
+    """Give each fault with each kind of server. `make test-all` has the kinds in turns."""
+    for number, fault in enumerate(FAULTS):
+        for turn, kind in enumerate(KINDS):
+            yield pytest.param(fault, kind, marks=() if number % len(KINDS) == turn else pytest.mark.release)
+
+
 def differences(own, others):
     """Return the figures whose medians differ by more than the rounds of ``others`` do."""
     found = {}
@@ -68,9 +75,7 @@ def differences(own, others):
 
 
 @pytest.mark.long
-@pytest.mark.alone
-@pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize(("fault", "kind"), cases())
 def test_the_shell_measures_what_a_container_measures(up, fault, kind):
     timeout_s = 2 if FAULTS[fault] == "tcp outcome" else 20
     in_shell, in_container = [], []

@@ -15,12 +15,12 @@ import pytest
 
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
-pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("crun")]
 
 SHOP = Path(__file__).parents[2] / "examples/buggy-shop"
-ATTEMPTS = 2
-"""A run that a busy machine leaves undecided is repeated."""
+TRY = "try", "--json", "--settle", "6s", "--outage", "4s"
 PROJECT = """
 services:
   web: {image: "nginx:built-in", restart: always}
@@ -63,21 +63,23 @@ class User:
     def start(self, *words):
         environment = os.environ | {"SHOAL_HOME": str(self.folder / "home")}
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
-        return subprocess.Popen(
-            [sys.executable, "-m", "shoal", *words], cwd=self.folder, env=environment, **pipes
-        )
+        return subprocess.Popen([warm_shoal(), *words], cwd=self.folder, env=environment, **pipes)
 
     def run(self, *words):
         with self.start(*words) as process:
             output = "".join(process.communicate())
         return process.returncode, output
 
-    def rows_until(self, last, *words):
-        """Interrupt `shoal try` after an experiment, and return its rows by fault."""
-        return {row["fault"]: row for row in self.result_until(last, *words)["rows"]}
+    def rows(self, *words):
+        """Return the rows of `shoal try` by fault."""
+        with self.start(*TRY, *words) as process:
+            output, progress = process.communicate()
+        assert output, progress
+        return {row["fault"]: row for row in json.loads(output)["rows"]}
 
     def result_until(self, last, *words):
-        with self.start("try", "--json", "--settle", "3s", "--outage", "4s", *words) as process:
+        """Interrupt `shoal try` after an experiment, and return its result."""
+        with self.start(*TRY, *words) as process:
             progress = []
             while not progress or f"] {last}: " not in progress[-1]:
                 progress.append(process.stderr.readline())
@@ -97,6 +99,7 @@ def user():
         yield User(Path(name))
 
 
+@pytest.mark.alone
 @pytest.mark.timeout(1500)
 def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     (user.folder / "compose.override.yaml").unlink()
@@ -104,11 +107,8 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     monkeypatch.setenv("SHOP_PORT", str(user.port))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     options = "--json", "--settle", "12s", "--outage", "6s", "--accept", "stale-address:proxy:web"
-    for _ in range(ATTEMPTS):
-        with user.start("try", *options, "--", sys.executable, "-m", "pytest", "tests") as process:
-            output, progress = process.communicate()
-        if "less load" not in output:
-            break
+    with user.start("try", *options, "--", sys.executable, "-m", "pytest", "tests") as process:
+        output, progress = process.communicate()
     assert process.returncode == 1, progress
     result = json.loads(output)
     assert (result["verdict"], result["stopped"], result["left_out"]) == ("failed", "", [])
@@ -134,12 +134,11 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     assert code == 0, output
 
 
+@pytest.mark.ignores_load
+@pytest.mark.experiments("web: kill", "web: new address")
 def test_a_bad_row_is_found_and_played_again(user):
     words = "--junit", "try.xml", "--report", "try.html", "--", *user.tests
-    for _ in range(ATTEMPTS):
-        rows = user.rows_until("web: new address", *words)
-        if "less load" not in str(rows):
-            break
+    rows = user.rows(*words)
     bad = rows["new address"]
     assert (rows["kill"]["effect"], rows["kill"]["is_bad"]) == ("fails meanwhile", False)
     assert (bad["effect"], "502" in bad["output"]) == ("stays broken", True)
@@ -147,17 +146,15 @@ def test_a_bad_row_is_found_and_played_again(user):
     assert 'failures="1"' in (user.folder / "try.xml").read_text()
     assert "stays broken" in (user.folder / "try.html").read_text()
     assert user.run("play", bad["scenario"])[0] == 2
-    for _ in range(ATTEMPTS):
-        code, output = user.run("play", bad["scenario"], "--allow-local")
-        if "less load" not in output:
-            break
+    code, output = user.run("play", bad["scenario"], "--allow-local")
     assert (code, "proxy does not follow web to a new address" in output) == (1, True), output
 
 
+@pytest.mark.experiments("worker: kill", "worker: kill during a job")
 @pytest.mark.parametrize(
     ("take", "finish", "effect"),
     [
-        ("lpop jobs", "rpush done job", "stays broken"),
+        pytest.param("lpop jobs", "rpush done job", "stays broken", marks=pytest.mark.ignores_load),
         ("lindex jobs 0", "lmove jobs done left right", "unaffected"),
     ],
 )
@@ -167,13 +164,12 @@ def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
     project = QUEUE.replace("PORT", str(user.port)).replace("TAKE", take).replace("FINISH", finish)
     (user.folder / "compose.yaml").write_text(project)
     tests = "sh", "-c", ALL_JOBS_GET_DONE.replace("PORT", str(user.port))
-    for _ in range(ATTEMPTS):
-        rows = user.rows_until("worker: kill during a job", "--service", "worker", "--", *tests)
-        if "less load" not in str(rows):
-            break
+    rows = user.rows("--service", "worker", "--", *tests)
     assert (rows["kill"]["effect"], rows["kill during a job"]["effect"]) == ("fails meanwhile", effect)
 
 
+@pytest.mark.ignores_load
+@pytest.mark.experiments("web: kill", "web: new address")
 def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
     (user.folder / "conf/default.conf").write_text(
         "upstream both { server web max_fails=0; server spare backup; }"
@@ -183,15 +179,17 @@ def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
     (user.folder / "compose.yaml").write_text(
         PROJECT.replace("services:", spare).replace("[web]", "[web, spare]")
     )
-    rows = user.rows_until("web: new address", "--service", "web", "--", *user.tests)
+    rows = user.rows("--service", "web", "--", *user.tests)
     assert (rows["kill"]["silent_callers"], rows["new address"]["silent_callers"]) == ([], ["proxy"])
 
 
 @pytest.mark.parametrize("words", [(), ("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])
 def test_probes_and_tests_in_a_service(user, words):
-    assert user.rows_until("web: kill", *words)["kill"]["effect"] == "fails meanwhile"
+    rows = user.result_until("web: kill", *words)["rows"]
+    assert {row["fault"]: row["effect"] for row in rows}["kill"] == "fails meanwhile"
 
 
+@pytest.mark.ignores_load
 @pytest.mark.parametrize(
     ("line", "reason"),
     [("mkdir once", "are flaky"), ("false", "fail without a fault")],

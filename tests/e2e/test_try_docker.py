@@ -12,9 +12,21 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.warm_command import warm_shoal
+
 pytestmark = pytest.mark.usefixtures("crun", "lab_home")
 ONLY_BASELINE = ("--budget", "1s", "--settle", "1s")
 OF_STORE = ("--service", "store", "--outage", "2s", "--settle", "3s")
+HIDDEN_ERROR = pytest.mark.experiments("web -> store: answer 503 to POST *")
+WITH_AND_WITHOUT_BUG = pytest.mark.parametrize(
+    ("bug", "expected"),
+    [
+        ("", []),
+        pytest.param(
+            "hides-errors", [("false-success", "web")], marks=[pytest.mark.ignores_load, HIDDEN_ERROR]
+        ),
+    ],
+)
 TEST = "python /app/app.py test"
 RUNNER = """
 services:
@@ -48,7 +60,7 @@ class Project:
     """The folder of a user whose own engine must get no work."""
 
     def __init__(self, folder, engine):
-        self.folder, self.engine, self.program = folder, engine, ("-m", "shoal")
+        self.folder, self.engine, self.program = folder, engine, (warm_shoal(),)
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         (folder / ".env").write_text(f"PORT={self.port}\n")
@@ -57,7 +69,7 @@ class Project:
         variables = {"DOCKER_HOST": f"unix://{self.engine.server_address}", "SHOAL_LOCAL_IMAGES": "false"}
         variables["HER_ENGINE"] = variables["DOCKER_HOST"]
         done = subprocess.run(
-            (sys.executable, *self.program, *words),
+            (*self.program, *words),
             cwd=self.folder,
             env=os.environ | variables,
             capture_output=True,
@@ -119,8 +131,13 @@ def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
 
 
 @pytest.mark.long
-@pytest.mark.alone
-@pytest.mark.parametrize("verb", ["exec -T", "run --rm"])
+@pytest.mark.parametrize(
+    "verb",
+    [
+        pytest.param("exec -T", marks=pytest.mark.alone),
+        pytest.param("run --rm", marks=[pytest.mark.ignores_load, HIDDEN_ERROR]),
+    ],
+)
 def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(project, verb):
     script = f"""
         export BUG=hides-errors
@@ -170,7 +187,8 @@ def test_a_project_that_only_the_script_knows_is_found(project, default):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
+@pytest.mark.experiments("store: kill", *HIDDEN_ERROR.args)
 @pytest.mark.parametrize("up", ["up --exit-code-from runner", "up -d; exit $(docker wait notes-runner-1)"])
 def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project, up):
     (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
@@ -183,8 +201,7 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
 
 
 @pytest.mark.long
-@pytest.mark.alone
-@pytest.mark.parametrize(("bug", "expected"), [("", []), ("hides-errors", [("false-success", "web")])])
+@WITH_AND_WITHOUT_BUG
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""
@@ -239,25 +256,29 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
+@pytest.mark.experiments("store: kill")
 def test_tests_behind_a_wait_for_health_meet_an_outage(project):
     check = "services: {store: {healthcheck: {test: 'true', interval: 1s}}}"
     (project.folder / "compose.override.yaml").write_text(check)
     script = f"export BUG=gives-up\ndocker compose up --wait\ndocker compose run web {TEST} web:8000"
-    result = project.try_script(script, *OF_STORE, "--budget", "70s")
+    result = project.try_script(script, *OF_STORE)
     assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == "stays broken"
 
 
 @pytest.mark.long
-@pytest.mark.alone
-@pytest.mark.parametrize(("bug", "effect"), [("gives-up", "stays broken"), ("", "fails meanwhile")])
+@pytest.mark.experiments("store: kill")
+@pytest.mark.parametrize(
+    ("bug", "effect"),
+    [pytest.param("gives-up", "stays broken", marks=pytest.mark.ignores_load), ("", "fails meanwhile")],
+)
 def test_tests_behind_a_probe_in_the_store_meet_its_outage(project, bug, effect):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""
         until docker compose exec -T store true; do sleep 0.2; done
         {sys.executable} app.py test localhost:{project.port}
     """
-    result = project.try_script(script, *OF_STORE, "--budget", "40s")
+    result = project.try_script(script, *OF_STORE)
     assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == effect
 
 
@@ -271,7 +292,7 @@ def test_further_copies_serve_a_script_and_write_only_to_their_own_folders(proje
         docker compose run --rm web sh -c "echo $DOCKER_HOST >>/app/engines; {TEST} web:8000"
         test "$(tail -n 1 engines)" = "$DOCKER_HOST"
     """
-    project.program = ("-c", ALWAYS_ROOM)
+    project.program = (sys.executable, "-c", ALWAYS_ROOM)
     result = project.try_script(script, *OF_STORE, "--copies", "2")
     assert (result["copies"], errors(result), result["undecided"]) == (2, [], [])
     assert not list(Path(os.environ["SHOAL_HOME"]).glob("*.mounts"))
@@ -322,11 +343,9 @@ def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.experiments("web: *one*")
 def test_tests_in_the_second_replica_outlast_the_kill_of_one_replica(project):
     (project.folder / "compose.override.yaml").write_text("services: {web: {scale: 2, ports: !reset []}}")
     script = f"docker compose exec -T --index 2 web {TEST} localhost:8000"
-    result = project.try_script(
-        script, "--service", "web", "--outage", "2s", "--settle", "3s", "--budget", "40s"
-    )
+    result = project.try_script(script, "--service", "web", "--outage", "2s", "--settle", "3s")
     assert next(row["effect"] for row in result["rows"] if "one" in row["fault"]) == "unaffected"

@@ -4,12 +4,12 @@ import json
 import os
 import socket
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from shoal.trial.labels import for_display
+from tests.support.warm_command import warm_shoal
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("crun")]
 
@@ -47,8 +47,7 @@ CASES = [
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize(
     ("kind", "experiment", "how", "verdict"),
-    # Beside other tests, the busy machine would make a failed run undecided.
-    [pytest.param(*case, marks=pytest.mark.alone if case[-1] == "failed" else ()) for case in CASES],
+    [pytest.param(*case, marks=pytest.mark.ignores_load if case[-1] == "failed" else ()) for case in CASES],
 )
 def test_a_saved_finding_fails_only_with_its_mistake(tmp_path, kind, experiment, how, verdict):
     scenario = {
@@ -62,7 +61,7 @@ def test_a_saved_finding_fails_only_with_its_mistake(tmp_path, kind, experiment,
     (file := tmp_path / "finding.yaml").write_text(json.dumps(scenario))
     with socket.create_server(("127.0.0.1", 0)) as free:
         environment = os.environ | {"HOW": how, "PORT": str(free.getsockname()[1])}
-    command = [sys.executable, "-m", "shoal", "play", str(file), "--allow-local"]
+    command = [warm_shoal(), "play", str(file), "--allow-local"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     printed = done.stdout + done.stderr
     assert done.returncode == {"passed": 0, "failed": 1, "undecided": 3}[verdict], printed

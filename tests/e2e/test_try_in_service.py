@@ -7,7 +7,7 @@ import pytest
 
 from tests.e2e.test_try import user  # noqa: F401 - a fixture
 
-pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
+pytestmark = [pytest.mark.long, pytest.mark.ignores_load, pytest.mark.usefixtures("crun")]
 
 
 def copy_project(user):  # noqa: F811

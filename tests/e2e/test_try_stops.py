@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from tests.e2e.test_try_docker import OF_STORE, errors, project  # noqa: F401 - the fixture
+from tests.e2e.test_try_docker import OF_STORE, WITH_AND_WITHOUT_BUG, errors, project  # noqa: F401 - the fixture
 
 pytestmark = [pytest.mark.usefixtures("crun", "lab_home"), pytest.mark.long]
 KEEPER = """
@@ -78,8 +78,7 @@ def test_a_down_at_either_end_leaves_the_containers_running_but_ends_what_execs_
     assert len(seen(script)) == 1
 
 
-@pytest.mark.alone
-@pytest.mark.parametrize(("bug", "expected"), [("", []), ("hides-errors", [("false-success", "web")])])
+@WITH_AND_WITHOUT_BUG
 def test_tests_that_restart_a_service_get_their_verdict(project, bug, expected):  # noqa: F811
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""
@@ -92,7 +91,7 @@ def test_tests_that_restart_a_service_get_their_verdict(project, bug, expected):
     assert bug or result["undecided"] == []
 
 
-@pytest.mark.alone
+@pytest.mark.experiments("store: kill")
 def test_a_restart_that_repairs_a_broken_service_in_each_run_is_no_pass(project):  # noqa: F811
     script = f"""
         export BUG=gives-up
@@ -100,5 +99,5 @@ def test_a_restart_that_repairs_a_broken_service_in_each_run_is_no_pass(project)
         docker compose up -d
         {sys.executable} app.py test localhost:{project.port}
     """
-    result = project.try_script(script, *OF_STORE, "--budget", "40s")
+    result = project.try_script(script, *OF_STORE)
     assert "your tests restart web before they show that it has recovered" in str(result["undecided"])

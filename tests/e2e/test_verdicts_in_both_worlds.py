@@ -66,11 +66,16 @@ PROGRAMS = {
     "wrong, chaos": ("failed", 1, DRAWN),
     "no start": ("undecided", "none", "lasts: 2s"),
 }
+ALONE = ("traffic", "wrong, written fault")
+"""The live verdicts of `shoal play` and of `shoal.play`, on an idle machine."""
 
 
 def case(name, word, *, is_long=True):
-    """A case that must fail runs alone: beside other tests, the busy machine would excuse its finding."""
-    marks = [pytest.mark.alone] if word == "failed" else []
+    marks = []
+    if name in ALONE:
+        marks.append(pytest.mark.alone)
+    elif word == "failed":
+        marks.append(pytest.mark.ignores_load)
     if is_long:
         marks.append(pytest.mark.long)
     return pytest.param(name, marks=marks)

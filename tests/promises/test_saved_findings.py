@@ -51,7 +51,7 @@ def test_a_saved_finding_opens(shop, name):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 @pytest.mark.usefixtures("crun", "docker_cli", "namespaces")
 def test_a_saved_finding_is_confirmed_again(place, shop):
     said = place.refusal("play shoal-try/unsafe-retry-web-redis-EVAL.yaml --allow-local", cwd="shop")
@@ -64,7 +64,7 @@ def test_a_saved_scenario_opens_with_all_its_steps(shop, name):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("crun", "docker_cli", "namespaces")
 def test_a_saved_scenario_fails_until_the_shop_is_repaired(place, shop):

@@ -19,7 +19,10 @@ DOCKER_VERSION = 28
 OLD_DOCKER = f"install docker-ce-cli {DOCKER_VERSION} or newer"
 NEEDS_NEW_DOCKER = resources.files("tests") / "support/needs-docker-28.txt"
 
-LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py", "test_automatic_checks.py")
+LONGEST = (
+    *("test_labs.py", "test_programs.py", "test_programs_under_test.py", "test_automatic_checks.py"),
+    *("test_live_scenarios.py", "test_incident_pages.py", "test_pages.py", "test_try_findings.py"),
+)
 """The files that take longest, and whose tests share no live cluster."""
 TEST_PROCESSES = 3
 """How many processes the Makefile runs side by side."""

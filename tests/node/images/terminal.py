@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.support.imitations import without_imitation_warning
-from tests.support.warm_command import with_warm_shoal
+from tests.support.warm_command import warm_shoal, with_warm_shoal
 
 BEFORE = """
 on() { docker -H "unix://$(shoal_socket "$1")" "${@:2}"; }
@@ -23,6 +23,7 @@ class Terminal:
         self.folder, self.inside, self.layers = folder, inside, folder / "layers"
         (plugins := folder / "docker/cli-plugins").mkdir(parents=True)
         (plugins / "docker-compose").symlink_to(shutil.which("docker-compose") or "it is not installed")
+        self._command_folder = os.path.dirname(warm_shoal())
         self.environment = {
             **{key: value for key, value in os.environ.items() if not key.lower().endswith("_proxy")},
             "SHOAL_HOME": f"{folder}/home",
@@ -36,8 +37,11 @@ class Terminal:
 
     def start(self, script: str, folder: Path | None = None) -> subprocess.Popen[str]:
         command = [*self.inside, "bash", "-eo", "pipefail", "-c", BEFORE + script]
+        # A terminal that several tests share must use the command of the running test.
+        path = self.environment["PATH"].replace(self._command_folder, os.path.dirname(warm_shoal()))
         return subprocess.Popen(
-            command, cwd=folder or self.folder, env=self.environment, text=True, errors="replace",
+            command, cwd=folder or self.folder, env=self.environment | {"PATH": path},
+            text=True, errors="replace",
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         )  # fmt: skip
 

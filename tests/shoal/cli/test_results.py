@@ -50,7 +50,7 @@ def assert_files_say(word):
     [
         pytest.param("sim fails.yaml", id="sim"),
         pytest.param(f"{ECHO} shout", id="maelstrom"),
-        pytest.param("play fails.yaml", id="play", marks=[pytest.mark.long, pytest.mark.alone]),
+        pytest.param("play fails.yaml", id="play", marks=[pytest.mark.long, pytest.mark.ignores_load]),
     ],
 )
 def test_a_search_keeps_its_failure_after_a_signal(command, number, send, jails):

@@ -318,7 +318,8 @@ def test_try_with_tests_that_print_secrets(user, real_programs):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
+@pytest.mark.experiments("postgres: kill")
 def test_a_scenario_that_try_has_saved_runs_with_the_secrets(user, real_programs, curl):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]

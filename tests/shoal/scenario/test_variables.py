@@ -43,7 +43,7 @@ def test_a_variable_that_cannot_act_is_refused(more, reason, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.alone
+@pytest.mark.ignores_load
 def test_a_live_run_has_the_values_of_its_seed(tmp_path, crun):
     result = shoal.play(write_project(tmp_path), seed=4, live=True)
     assert "this seed has set MODE=PANIC" in result.notes

@@ -37,7 +37,7 @@ timeline:
 """
 
 
-@pytest.mark.parametrize("command", ["sim", pytest.param("play", marks=pytest.mark.alone)])
+@pytest.mark.parametrize("command", ["sim", pytest.param("play", marks=pytest.mark.ignores_load)])
 @pytest.mark.long
 def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> None:
     (sh.folder / "it.yaml").write_text(FAILING)

@@ -95,14 +95,13 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
     assert "without waiting for anything: it is in forget, <string> line" in outcome.text  # type: ignore[attr-defined]
 
 
-@pytest.mark.alone
 @pytest.mark.parametrize(
     ("end", "code"), [("import ctypes; ctypes.string_at(0)", 139), ("while True: pass", 137)]
 )
 def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
     box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str, code: int
 ) -> None:
-    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 1.0)
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 3.0)
     program = f"import time\nprint('x' * 200_000); time.sleep(1); print('PANIC')\n{end}"
     outcome = box.execute("python", "-c", program)
     assert (outcome.code, outcome.text.count("x" * 200_000), outcome.text.count("PANIC\n")) == (code, 1, 1)

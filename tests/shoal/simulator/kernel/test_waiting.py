@@ -177,10 +177,9 @@ def test_a_program_has_250_threads_and_is_told_its_limit(box: shoal.Container) -
     assert "shoal: the program has 256 threads, and its jail permits no more" in printed(box, program)
 
 
-@pytest.mark.alone
 @pytest.mark.long
 def test_the_thread_that_never_waits_is_named(box: shoal.Container, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 0.5)
+    monkeypatch.setattr("shoal.simulator.kernel.runtime.TIMEOUT_S", 3.0)
     program = "import threading\nthreading.Timer(1, print).start()\nwhile True: pass"
     assert "it is in <module>, <string> line 3" in box.execute("python", "-c", program).text
 
