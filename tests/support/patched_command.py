@@ -37,7 +37,10 @@ if __name__ == "__main__":
 
 
 def _counting_all_findings() -> AbstractContextManager[object]:
-    return mock.patch.object(InfrastructureSlowdown, "may_explain_finding_at", lambda *_, **__: False)
+    def explains_nothing(*_, **__) -> bool:
+        return False
+
+    return mock.patch.object(InfrastructureSlowdown, "may_explain_finding_at", explains_nothing)
 
 
 def patch(*, ignores_load: bool, experiments: Sequence[str]) -> None:
