@@ -12,6 +12,8 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
 
+lazy from shoal.cluster.hosts.standalone import run_host
+
 from .config import ALIASES, ConfigError, NodeConfig, load
 from .edge.sockets.address_discovery import resolve_auto_settings
 
@@ -36,7 +38,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except ConfigError as error:
         print(error, file=sys.stderr)  # noqa: T201
         return USAGE
-    from shoal.cluster.hosts.standalone import run_host  # slow to import: report invalid settings first
 
     def ready() -> None:
         print(f"{config.name} answers at unix://{config.socket_path}", flush=True)  # noqa: T201

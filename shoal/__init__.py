@@ -14,30 +14,13 @@ internal.
 
 import os
 import sys
+lazy from importlib.machinery import PathFinder
+lazy from importlib.util import module_from_spec
 
-TYPE_CHECKING = False  # importing typing takes a third as long as starting Python
-if TYPE_CHECKING:
-    from shoal.scenario.worlds.testbed import Outcome
-    from shoal.scripting import Container, LogLine, Refused, Swarm, Undecided, live, play, simulated
+# Nodes and pytest import this package too, and do not need these.
+lazy from shoal.scripting import Container, LogLine, Outcome, Refused, Swarm, Undecided, live, play, simulated
 
 __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
-
-
-def __dir__() -> list[str]:
-    """Return all names, including those loaded lazily, so that editors and shells can complete them."""
-    return sorted({*globals(), *__all__})
-
-
-def __getattr__(name: str) -> object:
-    """Import the public API on first use. Nodes import this package too, and do not need it."""
-    if name not in __all__:
-        raise AttributeError(f"module 'shoal' has no attribute {name!r}")
-    from shoal import scripting
-    from shoal.machine import descriptor_limit
-
-    # Not at import time: pytest imports this package in every project that has it installed.
-    descriptor_limit.raise_open_file_limit()
-    return getattr(scripting, name)
 
 
 def _can_run_from(folder: str) -> bool:
@@ -52,9 +35,6 @@ def _can_run_from(folder: str) -> bool:
 
 def _give_way_to_installed_package() -> None:
     """Let `import shoal` return the first package on the path that can run, if there is one."""
-    from importlib.machinery import PathFinder
-    from importlib.util import module_from_spec
-
     spec = PathFinder.find_spec(
         __name__, [top for top in sys.path if _can_run_from(os.path.join(top, __name__))]
     )

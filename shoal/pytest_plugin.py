@@ -19,6 +19,7 @@ import pytest
 
 from shoal.pytest_workloads import UnreadFailuresPlugin
 
+# No import here is `lazy`: pytest reads every name of a plugin, which would load Shoal in all projects.
 if TYPE_CHECKING:
     from shoal import Swarm
     from shoal.judge.verdict import Line

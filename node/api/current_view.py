@@ -6,15 +6,12 @@ an object that the swarm may have. If the store cannot be reached, the answer sa
 
 import re
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING
 
 from ..errors import NetworkNotAttached, NetworkNotFound, NotFound
 from . import filters as by
 from . import select
 from .http import Answer, Request
-
-if TYPE_CHECKING:
-    from ..swarm.swarm import Swarm
+lazy from ..swarm.swarm import Swarm
 
 STALE = "stale"
 """With `?stale=1`, a host answers from the view that it has. Shoal's own observers poll that way."""

@@ -7,6 +7,8 @@ show that, but the Compose file is usually in the build context.
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
+lazy import yaml
+
 from ..errors import InvalidParameter
 from ..images.content import BuildFileManager, Folder
 
@@ -37,8 +39,6 @@ def _services_with_inline_dockerfile(content: bytes) -> Iterator[tuple[str, str]
     """Yield the name and the image, or "", of each service of a Compose file that has the key."""
     if KEY.encode() not in content:
         return
-    import yaml  # slow to import
-
     try:
         project = yaml.load(content, yaml.BaseLoader)  # noqa: S506 - makes only texts, lists and dicts
     except yaml.YAMLError, RecursionError:

@@ -68,6 +68,7 @@ from .tls.authorization import AuthorizationInterceptor
 from .tls.credentials import load_node_credentials
 from .tls.handshake_errors import check_store_tls_handshake
 from .veth.frame_time import CURRENT_FRAME
+lazy from .http.join_server import JoinServer
 
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
@@ -275,8 +276,6 @@ async def _start_http_servers(
 ) -> None:
     """Start the Engine API server and, on a node that signs certificates, the join server."""
     if config.authority is not None:
-        from .http.join_server import JoinServer  # slow to import, and needed only to sign
-
         joins = JoinServer(config, agent.swarm, clock, agent.telemetry)
         await joins.start()
         parts.push_async_callback(joins.stop)

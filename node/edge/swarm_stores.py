@@ -17,6 +17,7 @@ from ..config import AUTHORITIES, NodeConfig
 from ..errors import Unavailable
 from ..interfaces import NullSwarmStoreProvider
 from .held_leases import open_store
+lazy from .tls import x509
 
 
 class SwarmEtcdManager(NullSwarmStoreProvider):
@@ -46,8 +47,6 @@ class SwarmEtcdManager(NullSwarmStoreProvider):
                 await self._request_etcd_start_or_removal(command="remove-swarm-store", store=address)
 
     def create_certificate_authority(self, name: str) -> str:
-        from .tls import x509  # slow to import, and needed only for this
-
         return x509.new_certificate_authority(name, time.time()).certificate.decode()
 
     def configured_ca_certificate(self) -> str:

@@ -8,7 +8,6 @@ import shlex
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -23,9 +22,10 @@ from shoal.search.detours import with_detour
 from shoal.simulator.kernel.fork_server import enable_debugger
 from shoal.simulator.play import play
 from shoal.simulator.testbed import SimulatedTestbed
-
-if TYPE_CHECKING:
-    from shoal.guest.machine import GuestMachine
+lazy from shoal.engines.guest import GuestKernelEngine
+lazy from shoal.guest.machine import GuestExitedEarly, GuestMachine
+lazy from shoal.guest.messages import Command, Data, Played, Said, Stopped
+lazy from shoal.guest.missing import result_allowing_for_missing_features
 
 CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so, as pcapng\n"
 ANOTHER_RUN = "This may be another run than before: a thread was preempted by force, or the events differ."
@@ -40,8 +40,6 @@ def run_to_debug_prompt(engine: Engine, scenario: Scenario, seed: int, stop_s: f
         scenario = with_detour(scenario, engine.play_scenario(scenario, seed, None).detour)
     if not engine.choice.is_guest:
         return debug_in_simulator(engine.scenario_for_seed(scenario, seed), seed, stop_s)
-    from shoal.engines.guest import GuestKernelEngine  # slow to import
-
     assert isinstance(engine, GuestKernelEngine)
     experiment = engine.prepare_experiment(scenario, seed)
     verdict = Verdict(undecided=("the run was left before its end",))
@@ -107,10 +105,6 @@ def debug_in_guest_kernel(
     returned verdict is undecided if the debug run differs from the earlier run, or exceeds a resource limit.
     Raises Unsupported.
     """
-    from shoal.guest.machine import GuestExitedEarly
-    from shoal.guest.messages import Command, Data, Played, Said, Stopped
-    from shoal.guest.missing import result_allowing_for_missing_features
-
     file, seen, doubt, has_stopped = None, [], "", False
     try:
         while True:

@@ -4,7 +4,6 @@ import shutil
 import textwrap
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,9 +12,11 @@ from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import print_json
 from shoal.cli.terminal import set_status_line, styled
 from shoal.cluster.record import ClusterError
-
-if TYPE_CHECKING:
-    from shoal.course.grade import Grade
+lazy from shoal.course.grade import Grade
+lazy from shoal.course.lab import LabError
+lazy from shoal.course.teacher.formats import grade_as_dict
+lazy from shoal.maelstrom.programs.launcher import StartError
+lazy from shoal.node.errors import NodeError
 
 COLORS = {"passed": "green", "failed": "red", "not checked": "yellow"}
 INDENT = " " * 4
@@ -30,10 +31,6 @@ def convert_lab_errors(progress: str = "") -> Iterator[None]:
     Errors of labs, programs, nodes and files are re-raised as ClusterError, which `shoal` prints in one line.
     A timeout of Shoal's own ends the command as undecided.
     """
-    from shoal.course.lab import LabError
-    from shoal.maelstrom.programs.launcher import StartError
-    from shoal.node.errors import NodeError
-
     set_status_line(progress)
     try:
         yield
@@ -50,8 +47,6 @@ def convert_lab_errors(progress: str = "") -> Iterator[None]:
 
 def print_grade(grade: Grade, *, as_json: bool) -> None:
     """Print each check of a grade with its points, and the reason for any lost points."""
-    from shoal.course.teacher.formats import grade_as_dict
-
     if as_json:
         print_json(grade_as_dict(grade))
         return

@@ -5,6 +5,7 @@ import signal
 import sys
 from importlib import import_module
 from types import FrameType
+lazy from difflib import get_close_matches
 
 import click
 
@@ -13,6 +14,7 @@ from shoal.cli.overview import COMMANDS, EXAMPLES, PLACES, SUMMARY, help_section
 from shoal.cli.terminal import sanitize_stdout_and_stderr
 from shoal.cluster.record import ClusterError, NoSuchNode, disk_full_message, home
 from shoal.machine import descriptor_limit
+lazy from shoal.cli.container_for_node import explain_unknown_node
 
 SHARED_MODULES = {
     **dict.fromkeys(("kill", "pause", "resume", "restart"), "nodes"),
@@ -57,8 +59,6 @@ class LazyCommandGroup(click.Group):
             word, args = "maelstrom", ["maelstrom", *args[1:]]
         if word in COMMANDS or word.startswith("-"):
             return super().resolve_command(context, args)
-        from difflib import get_close_matches
-
         meant = [OTHER_WORDS[word]] if word in OTHER_WORDS else get_close_matches(word, COMMANDS)
         which = f" Did you mean {' or '.join(meant)}?" if meant else ""
         raise click.UsageError(f'There is no command "{word}".{which}', context)
@@ -102,8 +102,6 @@ def run() -> None:
         print_error("interrupted")
         sys.exit(130)
     except NoSuchNode as error:
-        from shoal.cli.container_for_node import explain_unknown_node
-
         print_error(explain_unknown_node(error, sys.argv[1]))
         sys.exit(1)
     except ClusterError as error:

@@ -1,26 +1,23 @@
 """`shoal lab replay` for a Dockerfile: plays one try of a check again, and shows its faults and logs."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import print_json
 from shoal.cli.terminal import set_status_line
-
-if TYPE_CHECKING:
-    from shoal.course.workplace import StudentLabFolder
+lazy from shoal.course.checks.tries import draw_try
+lazy from shoal.course.image.grading import open_image_grader
+lazy from shoal.course.workplace import StudentLabFolder
+lazy from shoal.node.model.visible import escape_control_characters
+lazy from shoal.scenario.schema.descriptions import describe_step
 
 
 def replay_check_of_image(
     place: StudentLabFolder, check: str | None, seed: int | None, number: int, *, as_json: bool
 ) -> None:
     """Play the try ``number`` of a check, which is given by its number or name. Raises LabError."""
-    from shoal.course.checks.tries import draw_try
-    from shoal.course.image.grading import open_image_grader
-    from shoal.node.model.visible import escape_control_characters
-    from shoal.scenario.schema.descriptions import describe_step
-
     seed = place.student_seed if seed is None else seed
     job = place.create_grading_job(seed)
     lab = job.lab_in_guest(seed)

@@ -6,9 +6,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy import msgspec
+lazy from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.grades import convert_lab_errors, print_grade
@@ -19,13 +21,28 @@ from shoal.cli.terminal import set_status_line
 from shoal.maelstrom.schedules.schedule import parse_schedule
 from shoal.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
 from shoal.maelstrom.steps import search_step_of
+lazy from shoal.advice.borrowed_packages import describe_borrowed_packages
+lazy from shoal.course.checks.program_checks import (
+    config_and_seed_for_repetition,
+    maelstrom_settings_of,
+    run_student_program_with_settings,
+)
+lazy from shoal.course.checks.student_program import jail_limits
+lazy from shoal.course.generated_files import write_generated_files
+lazy from shoal.course.grading import grade
+lazy from shoal.course.students import PROGRAMS
+lazy from shoal.course.workplace import StudentLabFolder
+lazy from shoal.maelstrom import shrink as shrinking
+lazy from shoal.maelstrom.diagram import RunSequenceDiagram
+lazy from shoal.maelstrom.real_time_gaps import dropped_in_real_time
+lazy from shoal.maelstrom.result import Result, report_lines
+lazy from shoal.maelstrom.run import MaelstromRunCallbacks
+lazy from shoal.maelstrom.shrink import Play
+lazy from shoal.maelstrom.transcript import RecordedRun
+lazy from shoal.scenario.results.gaps import verdict_despite
+lazy from shoal.web.maelstrom_page import maelstrom_report_html
 
-if TYPE_CHECKING:
-    from shoal.course.workplace import StudentLabFolder
-    from shoal.maelstrom.diagram import RunSequenceDiagram
-    from shoal.maelstrom.result import Result
-    from shoal.maelstrom.run import MaelstromRunCallbacks
-    from shoal.maelstrom.shrink import Play
+type _Play = Play  # named directly in a dataclass, it would be imported at once
 
 EVENTS_MAX = 1000
 """The maximum number of messages in the JSON output of a replay."""
@@ -60,10 +77,6 @@ def run_answer(
     the output of its build and of the lab's tests. If your answer is a program, RUN selects which of the
     lab's runs to play. The default is the first run.
     """
-
-    from shoal.course.grading import grade
-    from shoal.maelstrom.result import report_lines
-    from shoal.maelstrom.run import MaelstromRunCallbacks
 
     def show(node: str, text: bytes) -> None:
         for line in text.decode(errors="replace").splitlines():
@@ -145,12 +158,6 @@ def replay(
     shoal lab replay partition --seed 412
     shoal lab replay partition --until 3.5s
     """
-    from shoal.course.generated_files import write_generated_files
-    from shoal.maelstrom import shrink as shrinking
-    from shoal.maelstrom.diagram import RunSequenceDiagram
-    from shoal.maelstrom.transcript import RecordedRun
-    from shoal.web.maelstrom_page import maelstrom_report_html
-
     given = {f"--{name.replace('_', '-')}": str(value) for name, value in sizes.items() if value is not None}
     notes = []
     with convert_lab_errors("playing"):
@@ -221,8 +228,6 @@ def _apply_schedule(settings: Settings, text: str | None) -> Settings:
 
 
 def _replay_result_as_json(result: Result, diagram: RunSequenceDiagram) -> dict[str, Any]:
-    import msgspec
-
     return {
         "mistakes": result.as_json()["mistakes"],
         "events": msgspec.to_builtins([row for row, _ in diagram.event_rows(EVENTS_MAX)]),
@@ -232,8 +237,6 @@ def _replay_result_as_json(result: Result, diagram: RunSequenceDiagram) -> dict[
 
 def lab_folder_to_run() -> StudentLabFolder:
     """Return the current lab folder, and warn if its programs would get packages of Shoal."""
-    from shoal.advice.borrowed_packages import describe_borrowed_packages
-
     place = current_lab_folder()
     if place.parsed_lab.submission:
         return place
@@ -244,8 +247,6 @@ def lab_folder_to_run() -> StudentLabFolder:
 
 
 def current_lab_folder() -> StudentLabFolder:
-    from shoal.course.workplace import StudentLabFolder
-
     return StudentLabFolder.from_folder(Path())
 
 
@@ -258,7 +259,7 @@ class PreparedLabRun:
     settings: Settings
     seed: int
     """The seed with which this run is played."""
-    play: Play
+    play: _Play
 
 
 @contextmanager
@@ -270,18 +271,6 @@ def _prepare_run(
     ``name`` defaults to the lab's first run, and ``seed`` to the student's own seed. For a run that the lab
     repeats, ``number`` selects the repetition, starting at 1.
     """
-    from msgspec.structs import replace
-
-    from shoal.course.checks.program_checks import (
-        config_and_seed_for_repetition,
-        maelstrom_settings_of,
-        run_student_program_with_settings,
-    )
-    from shoal.course.checks.student_program import jail_limits
-    from shoal.course.students import PROGRAMS
-    from shoal.maelstrom.real_time_gaps import dropped_in_real_time
-    from shoal.scenario.results.gaps import verdict_despite
-
     seed = place.student_seed if seed is None else seed
     runs = place.lab_file.parse_with_seed(seed).runs
     name = name or next(iter(runs))

@@ -6,7 +6,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -31,9 +30,10 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.search.detours import play_past_accepted_failures, with_detour
 from shoal.search.seeds import SeedSearch
+lazy from shoal.trial.entry import play_finding
+lazy from shoal.web.runs import RunRecording, record_live_cluster
 
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+type _RunRecording = RunRecording  # named directly in a dataclass, it would be imported at once
 
 
 @dataclass(slots=True, kw_only=True)
@@ -59,7 +59,7 @@ class LiveScenarioRunner:
     _search: SeedSearch[Result] | None = None
     _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
     """All runs, including a run that was interrupted."""
-    _recording: RunRecording | None = None
+    _recording: _RunRecording | None = None
     """The recording of the worst run. A live run cannot be reproduced, so every run is recorded."""
 
     def run(self) -> None:
@@ -110,8 +110,6 @@ class LiveScenarioRunner:
             nonlocal recording
             async with AsyncExitStack() as stack:
                 if self.writer.needs_recording:
-                    from shoal.web.runs import RunRecording, record_live_cluster  # slow to import
-
                     recording = RunRecording(keeps_output=self.writer.folder is not None)
                     as_played = generate_scenario_for_seed(self.scenario, seed)
                     await stack.enter_async_context(
@@ -128,8 +126,6 @@ class LiveScenarioRunner:
 
         player: Callable[..., Result] = partial(play, seed=seed, beside=record, on_interrupt=count)
         if self.scenario.finding is not None:
-            from shoal.trial.entry import play_finding  # other scenarios start without it
-
             player = play_finding
 
         def play_once(scenario: Scenario) -> Result:

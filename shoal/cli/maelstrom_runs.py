@@ -30,6 +30,8 @@ from shoal.pools.process_pool import play_seeds
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.result import INTERRUPTED
 from shoal.search.seeds import SeedSearch
+lazy from shoal.maelstrom.folder import write_run_folder
+lazy from shoal.web.maelstrom_page import maelstrom_report_html
 
 OMITTED_FROM_REPLAY = ("--seed", "--seeds", "--test-count", "--report", "--keep", "--junit", "--budget")
 """Options that are removed, with their values, from the printed command for reproducing one run."""
@@ -99,13 +101,9 @@ class MaelstromTestRunner:
         summary = list(report_lines(played.result, again, drawn))
 
         def as_html() -> str:
-            from shoal.web.maelstrom_page import maelstrom_report_html  # slow to import
-
             return maelstrom_report_html(played.result, diagram(), again, notes[:1])
 
         def keep(folder: Path) -> None:
-            from shoal.maelstrom.folder import write_run_folder
-
             write_run_folder(folder, settings, played, [*notes, *summary], again)
 
         return Report(

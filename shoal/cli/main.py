@@ -6,21 +6,9 @@ import os
 import sys
 
 from shoal.cli.overview import COLUMNS, COMMANDS, SECTIONS, help_text
-
-TYPE_CHECKING = False  # importing typing takes a third as long as starting Python
-if TYPE_CHECKING:
-    from shoal.cli.group import shoal
+lazy from shoal.cli.group import run, shoal
 
 __all__ = ["COMMANDS", "SECTIONS", "main", "shoal"]
-
-
-def __getattr__(name: str) -> object:
-    """Provide the module attribute ``shoal``, the top-level click group, by importing it on first access."""
-    if name != "shoal":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from shoal.cli import group
-
-    return group.shoal
 
 
 def main() -> None:
@@ -28,8 +16,6 @@ def main() -> None:
     if sys.argv[1:] in (["--help"], ["-h"]) and _print_help():
         sys.exit(0)
     gc.set_threshold(100_000)  # imports and simulated worlds make many objects, and hardly any garbage
-    from shoal.cli.group import run
-
     atexit.register(gc.freeze)  # or Python searches all modules for garbage, several times, as it exits
     run()
 

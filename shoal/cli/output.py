@@ -6,18 +6,16 @@ import sys
 from collections.abc import Callable, Sequence
 from functools import reduce
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from rich.table import Table
 
 from shoal.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, STUDENT_FILE, default_cluster
 from shoal.cli.parameter_types import CLUSTER
 from shoal.machine.installation import manual_page
-
-if TYPE_CHECKING:
-    from rich.table import Table
-
-    from shoal.cluster.record import Cluster
+lazy from shoal.cli.rich_console import RichConsole
+lazy from shoal.cluster.record import LAB_OF_CLUSTER, Cluster, cluster_directory_path
 
 UNWRAPPED_COLUMNS = ("HOST", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
 """Columns that are never wrapped, because people copy their values."""
@@ -36,8 +34,6 @@ def _choose_cluster(context: click.Context, option: click.Parameter, name: str) 
     is_given = context.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
     if is_given or default_cluster() == name:
         return name
-    from shoal.cluster.record import LAB_OF_CLUSTER, cluster_directory_path  # slow to import
-
     # The folder can be a submission, which must not aim `shoal down` at a teacher's own cluster.
     of_folder = str(option.type.convert(default_cluster(), option, context))
     directory = cluster_directory_path(of_folder)
@@ -130,16 +126,12 @@ def print_json(value: object) -> None:
 
 def print_table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int = 3) -> None:
     """Print a borderless table in the style of `docker ps`, with ``gap`` spaces between the columns."""
-    from shoal.cli.rich_console import RichConsole
-
     width = None if sys.stdout.isatty() else 200
     RichConsole(width=width).print(build_table(columns, rows, gap))
 
 
 def build_table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int) -> Table:
     """Build a borderless rich Table with ``gap`` spaces between its columns."""
-    from rich.table import Table
-
     shown = Table(box=None, pad_edge=False, padding=(0, gap, 0, 0), header_style="bold")
     for column in columns:
         shown.add_column(column, overflow="fold", no_wrap=column in UNWRAPPED_COLUMNS)

@@ -10,6 +10,7 @@ from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
 from shoal.node.model.times import parse_duration
 from shoal.scenario.schema import values
+lazy from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
 if TYPE_CHECKING:
     ParamType = click.ParamType[Any]
@@ -95,8 +96,6 @@ def _host_and_site_names(ctx: click.Context) -> list[str]:
 
 
 def _container_names(ctx: click.Context) -> list[str]:
-    from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
-
     found = (
         container_name_from_list_entry(container)
         for entry in _cluster_nodes(ctx)

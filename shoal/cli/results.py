@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import click
 
@@ -14,10 +14,16 @@ from shoal.cli.output import json_option, print_error
 from shoal.cli.terminal import set_status_line
 from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
+lazy from shoal.cluster.processes import ignore_interrupts
+lazy from shoal.judge.verdict import Verdict
+lazy from shoal.machine.own_files import write_unless_edited
+lazy from shoal.report.folder import PAGE, format_json
+lazy from shoal.scenario.files.paths import with_relative_folders
+lazy from shoal.scenario.files.secret_references import with_secret_references
+lazy from shoal.scenario.files.write import scenario_to_yaml
+lazy from shoal.scenario.schema.model import Scenario
 
-if TYPE_CHECKING:
-    from shoal.judge.verdict import Verdict
-    from shoal.scenario.schema.model import Scenario
+type _Verdict = Verdict  # named directly in a dataclass, it would be imported at once
 
 FILE = click.Path(dir_okay=False, writable=True, path_type=Path)
 junit_option = click.option("--junit", type=FILE, help="Write the results as JUnit XML.")
@@ -34,7 +40,7 @@ _keep_option = click.option(
 class Report:
     """A command's result in every format. A format is rendered only if the user has asked for it."""
 
-    verdict: Verdict
+    verdict: _Verdict
     summary: Sequence[str]
     last_line: str = ""
     """The verdict as text, which is printed after the names of the written files."""
@@ -83,8 +89,6 @@ class ResultWriter:
 
         After a signal, write the results so far, and then raise KeyboardInterrupt.
         """
-        from shoal.cluster.processes import ignore_interrupts
-
         interrupt: BaseException | None = None
         try:
             command.run()
@@ -105,11 +109,6 @@ class ResultWriter:
 
         Return the path of the saved file, or None if it cannot be written.
         """
-        from shoal.machine.own_files import write_unless_edited
-        from shoal.scenario.files.paths import with_relative_folders
-        from shoal.scenario.files.secret_references import with_secret_references
-        from shoal.scenario.files.write import scenario_to_yaml
-
         portable = with_secret_references(with_relative_folders(scenario, file.parent))
         text = scenario_to_yaml(portable, is_compact=is_compact)
         with self._printing_write_error(file):
@@ -119,8 +118,6 @@ class ResultWriter:
 
     def _write_files(self, report: Report) -> list[str]:
         """Write the requested files, and return a sentence for each file that says where it is."""
-        from shoal.report.folder import PAGE
-
         notes, render_html = [], functools.cache(report.html)
         for file, render in ((self.junit, report.junit), (self.html, render_html)):
             if file is not None:
@@ -136,8 +133,6 @@ class ResultWriter:
         return notes
 
     def _print(self, report: Report, notes: Sequence[str]) -> None:
-        from shoal.report.folder import format_json
-
         set_status_line("")
         if self.as_json:
             # As bytes, because masking the document once more, as plain text, could break its syntax.

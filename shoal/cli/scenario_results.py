@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -19,9 +19,9 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
 from shoal.search.seeds import SeedSearch
-
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+lazy from shoal.report.run_page import run_page_data
+lazy from shoal.web.document import encode_initial_state, page_html
+lazy from shoal.web.runs import RunRecording
 
 NOT_RECORDED = ContainerOutput(
     gaps=(ContainerLogGap("", "Shoal was interrupted before it had recorded them"),)
@@ -52,10 +52,6 @@ def scenario_report(
         return fields
 
     def as_html() -> str:
-        from shoal.report.run_page import run_page_data
-        from shoal.web.document import encode_initial_state, page_html
-        from shoal.web.runs import RunRecording  # slow to import
-
         recorded = recording or RunRecording()
         about = run_page_data(scenario, result, again, recorded.origin)
         return page_html(encode_initial_state(about, recorded.journal))

@@ -5,19 +5,21 @@ import time
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
+lazy from msgspec.structs import replace
 
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.seed_ranges import SEEDS_MAX, is_seed_count, parse_seeds
 from shoal.cli.terminal import StatusLine, print_stderr_line
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.scenario.validation.problems import acceptance_problems
+lazy from shoal.search.runs import SeededRun
+lazy from shoal.search.seeds import SearchOptions, SeedSearch, format_runs_per_hour
 
-if TYPE_CHECKING:
-    from shoal.scenario.schema.model import Scenario
-    from shoal.search.runs import SeededRun
-    from shoal.search.seeds import SearchOptions, SeedSearch
+type _SearchOptions = SearchOptions  # named directly in a dataclass, it would be imported at once
 
 SEEDS_HELP = (
     "Play many seeds, and stop at the first failure. "
@@ -48,14 +50,12 @@ class SeedSearchRequest:
     """Which seeds to try in search of a failure, and when to stop (--seeds, --budget, --keep-going)."""
 
     seeds: Sequence[int]
-    options: SearchOptions
+    options: _SearchOptions
     is_endless: bool = False
     """Whether only a time budget limits the search, and no number of seeds."""
 
     def new_search(self, accepted_ids: Sequence[str] = ()) -> SeedSearch[Any]:
         """Return the statistics of this search before its first run."""
-        from shoal.search.seeds import SeedSearch
-
         search = SeedSearch[Any](None if self.is_endless else len(self.seeds), self.options)
         search.accepted.ids = accepted_ids
         return search
@@ -109,10 +109,6 @@ accept_option = click.option(
 
 def with_accepted_ids(scenario: Scenario, ids: Sequence[str]) -> Scenario:
     """Add the values of --accept to a scenario. Raises BadParameter."""
-    from msgspec.structs import replace
-
-    from shoal.scenario.validation.problems import acceptance_problems
-
     scenario = replace(scenario, accept=tuple(dict.fromkeys((*scenario.accept, *ids))))
     for _, message in acceptance_problems(scenario):
         raise click.BadParameter(message, param_hint="--accept")
@@ -121,8 +117,6 @@ def with_accepted_ids(scenario: Scenario, ids: Sequence[str]) -> Scenario:
 
 def seed_search_from_options(options: Mapping[str, Any], option: str = "--seeds") -> SeedSearchRequest | None:
     """Return the seed search that the options request, or None for a single run. Raises UsageError."""
-    from shoal.search.seeds import SearchOptions
-
     text, first, budget_s = options[option[2:].replace("-", "_")], options["seed"], options["budget"]
     if budget_s is not None and budget_s <= 0:
         raise click.BadParameter("write a time above 0, as in 10m", param_hint="--budget")
@@ -140,8 +134,6 @@ def iter_runs_showing_progress[RunT: SeededRun](
     runs: Generator[RunT], planned: int | None
 ) -> Generator[RunT]:
     """Yield each of ``runs`` unchanged, while showing on stderr how many seeds have run and failed."""
-    from shoal.search.seeds import format_runs_per_hour
-
     began, status, failed = time.monotonic(), StatusLine(), 0
     of_all = "" if planned is None else f" of {planned:,}"
     status("waiting for the result of the first seed")

@@ -7,7 +7,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 from msgspec.structs import replace
@@ -35,9 +35,9 @@ from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.validation.needs import stubbed_images
 from shoal.search.detours import with_detour
 from shoal.search.seeds import SeedSearch, describe_failed_seed
+lazy from shoal.web.runs import RunRecording
 
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+type _RunRecording = RunRecording  # named directly in a dataclass, it would be imported at once
 
 
 class _PlayedFile(NamedTuple):
@@ -60,7 +60,7 @@ class SimulationRunner:
     _search: SeedSearch[Result] | None = None
     _played: _PlayedFile | None = None
     """The run that the files show: after shrinking, that of the smallest scenario."""
-    _recording: RunRecording | None = None
+    _recording: _RunRecording | None = None
     _before_shrinking: Report | None = None
 
     def run(self) -> None:

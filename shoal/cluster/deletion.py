@@ -4,10 +4,14 @@ import contextlib
 import shutil
 import threading
 from pathlib import Path
+lazy import asyncio
 
 from shoal.cluster.directories import mountable_directory_of
 from shoal.cluster.record import ClusterError
 from shoal.linux.root_advice import as_root
+lazy from shoal.node.edge.keeper.requests import FileRequestHandlers
+lazy from shoal.node.edge.keeper_client.connection import KeeperClient
+lazy from shoal.node.errors import NodeError
 
 
 def delete_cluster_directory(directory: Path) -> None:
@@ -27,10 +31,6 @@ def _delete_directory(directory: Path) -> None:
         shutil.rmtree(directory, ignore_errors=True)
     if not directory.exists():
         return
-    import asyncio  # slow to import, and needed only here
-
-    from shoal.node.errors import NodeError
-
     reasons: list[str] = []
 
     def delete_or_record_error() -> None:
@@ -53,9 +53,6 @@ def _delete_directory(directory: Path) -> None:
 
 async def _delete_directory_via_keeper(directory: Path) -> None:
     """Delete a directory from a keeper's user namespace. Raises NodeError, OSError."""
-    from shoal.node.edge.keeper.requests import FileRequestHandlers
-    from shoal.node.edge.keeper_client.connection import KeeperClient
-
     keeper = await KeeperClient.start(directory)
     try:
         await keeper.run_request(FileRequestHandlers.delete, str(directory))

@@ -43,6 +43,10 @@ from shoal.cluster.supervisor_client import send_supervisor_command as send_supe
 from shoal.cluster.supervisor_process import Progress as Progress
 from shoal.cluster.supervisor_process import end_processes, start_supervisor
 from shoal.machine import durable_files
+lazy from shoal.cluster.hosts.host import open_host
+lazy from shoal.cluster.live import etcd_binary
+lazy from shoal.cluster.live.address_move import check_can_move
+lazy from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume
 
 LIVE_SUPERVISOR = "shoal.cluster.live.supervisor"
 SIMULATED_SUPERVISOR = "shoal.cluster.simulated.supervisor"
@@ -126,8 +130,6 @@ def _download_etcd(cluster: Cluster) -> None:
     """
     if not cluster.nodes[0].config.internet:
         return
-    from shoal.cluster.live import etcd_binary  # most commands do not need it
-
     if not etcd_binary.DOWNLOAD.unpack_folder.is_dir():
         with suppress(etcd_binary.EtcdFailed):  # the supervisor reports it, if the cluster needs a store
             etcd_binary.choose_etcd_binary()
@@ -160,8 +162,6 @@ def resume(options: ClusterOptions, given: Collection[str], progress: Progress) 
 
 def _resume_live(stored: Cluster, planned: Cluster, wanted_block: int | None, progress: Progress) -> Cluster:
     """Give a stopped live cluster its addresses and its etcd, say what has changed, and start it."""
-    from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume  # most commands do not need it
-
     reservation = reserve_block_to_resume(stored, wanted_block)
     with reservation.held:
         planned = move_to_block(planned, reservation.block)
@@ -181,8 +181,6 @@ def _begin_move(stored: Cluster, block: int, *, is_asked: bool) -> Cluster:
 
     A start that fails may have changed some files, so it must not bring the former addresses back.
     """
-    from shoal.cluster.live.address_move import check_can_move  # slow to import
-
     check_can_move(stored)
     moved = move_to_block(stored, block)
     moved.forget_processes()
@@ -274,16 +272,12 @@ def _delete_claimed(name: str) -> None:
 
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    from shoal.cluster.hosts.host import open_host  # slow to import, and `shoal up` does not need it
-
     with closing(open_host(require_running_cluster(name), node)) as host:
         host.power.restart()
 
 
 def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
     """Kill, freeze or resume a node. Raises ClusterError if it is not running."""
-    from shoal.cluster.hosts.host import open_host
-
     cluster = require_running_cluster(cluster_name)
     with closing(open_host(cluster, node)) as host:
         if cluster.is_simulated:

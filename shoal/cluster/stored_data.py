@@ -8,6 +8,8 @@ from pathlib import Path
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import etcd_directory, swarm_store_directory
 from shoal.cluster.record import AUTHORITY, Cluster, ClusterError, cluster_directory_path, load
+lazy from shoal.kvstore.errors import StoreError
+lazy from shoal.kvstore.sqlite import SqliteJournal
 
 STATE = "state.db"
 WRITTEN_AFTER_STATE = ("state.db-reserve", "containers", "volumes", "layers")
@@ -65,9 +67,6 @@ def check_data_opens(cluster: Cluster, found_in: Path) -> None:
 
 def _state_problem(directory: Path) -> str:
     """Say why the store of the node in ``directory`` cannot be opened; "" if it can."""
-    from shoal.kvstore.errors import StoreError  # slow to import, and needed only to resume
-    from shoal.kvstore.sqlite import SqliteJournal
-
     state = directory / STATE
     if not (state.exists() and state.stat().st_size):
         is_lost = any((directory / name).exists() for name in WRITTEN_AFTER_STATE)

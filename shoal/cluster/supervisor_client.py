@@ -14,6 +14,7 @@ from shoal.cluster.record import (
     require_running_cluster,
 )
 from shoal.machine import timeouts
+lazy from shoal.versions.code_digest import code_digest
 
 LOG_LINES = 5
 
@@ -64,8 +65,6 @@ def check_restartable(cluster: Cluster) -> None:
     """
     if cluster.is_simulated or cluster.is_remote or cluster.is_temporary:
         return
-    from shoal.versions.code_digest import code_digest
-
     if cluster.code != code_digest():
         raise ClusterError(
             f'another version of Shoal has started cluster "{cluster.name}", so a host might not come back. '

@@ -35,6 +35,7 @@ from shoal.cluster.record import (
 from shoal.cluster.stored_data import has_data
 from shoal.cluster.supervisor_client import check_started, log_tail
 from shoal.machine import timeouts
+lazy from shoal.cluster.live import node_processes
 
 STOP_TIMEOUT_S = 15.0
 FULL_BYTES = 1 << 20
@@ -164,8 +165,6 @@ def end_processes(name: str, *, is_graceful: bool) -> bool:
         send_signal(cluster.supervisor, signal.SIGINT if is_hurried else signal.SIGTERM)
         wait_for_exit([cluster.supervisor], STOP_TIMEOUT_S + (GRACE_S_MAX if is_graceful else 0))
     if cluster is not None and is_graceful and (orphans := [node for node in cluster.nodes if node.is_alive]):
-        from shoal.cluster.live import node_processes  # slow to import, and needed only without a supervisor
-
         node_processes.stop(*orphans, grace_s=GRACE_S_MAX)
     has_killed = False
     while left := _remaining_processes(cluster, directory):  # again: they may have forked meanwhile

@@ -5,12 +5,11 @@ from pathlib import Path
 from shoal.engines.engine import Engine, EngineOptions
 from shoal.engines.simulator import SimulatorEngine
 from shoal.guest.choice import EngineChoice
+lazy from shoal.engines.guest import GuestKernelEngine
 
 
 def create_engine(file: Path, options: EngineOptions, choice: EngineChoice) -> Engine:
     """Create the chosen engine for a scenario file. The caller must close the engine after use."""
     if not choice.is_guest:
         return SimulatorEngine(file, options, choice)
-    from shoal.engines.guest import GuestKernelEngine  # slow to import
-
     return GuestKernelEngine(file, options, choice)

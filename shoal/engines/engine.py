@@ -8,7 +8,6 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -26,9 +25,7 @@ from shoal.scenario.schema.variant import FaultSelection
 from shoal.search.causes import with_cause_from_runs
 from shoal.search.detours import play_past_accepted_failures
 from shoal.search.first_start import with_control_on_installed_system
-
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+lazy from shoal.web.runs import RunRecording
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

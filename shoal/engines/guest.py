@@ -4,7 +4,6 @@ import shlex
 from collections.abc import Generator, Sequence
 from concurrent.futures import Executor
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -24,9 +23,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import group_seeds_by_variable_values, variable_values_for_seed
 from shoal.scenario.schema.variant import FaultSelection
 from shoal.scenario.validation.data_folders import has_data_folders
-
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+lazy from shoal.web.runs import RunRecording
 
 
 class GuestKernelEngine(Engine):

@@ -15,6 +15,9 @@ from shoal.scenario.files.node_settings import has_internet
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.variables import variable_values_for_seed
+lazy from shoal.cluster.record import load
+lazy from shoal.cluster.testbed.compose_files import run_compose_config
+lazy from shoal.cluster.testbed.images.builds import needs_of_build
 
 CACHED_MAX = 256
 
@@ -30,8 +33,6 @@ def warn_in_command(
     if scenario.settings.get("python") or borrowed_packages.is_example(file):
         return
     if cluster:
-        from shoal.cluster.record import load  # a simulation starts without it
-
         if (record := load(cluster)) is None or record.nodes[0].config.python:
             return
         remedy = borrowed_packages.remedy_for_cluster(cluster)
@@ -99,9 +100,6 @@ def _commands_of(scenario: Scenario) -> list[str]:
 
 def _python_services(scenario: Scenario, prefers_originals: bool) -> Iterator[Mapping[str, Any]]:
     """Yield the Compose services that run the image python, or are built from it."""
-    from shoal.cluster.testbed.compose_files import run_compose_config  # slow to import
-    from shoal.cluster.testbed.images.builds import needs_of_build
-
     variables = variable_values_for_seed(scenario, 0)
     config = run_compose_config(scenario.compose_files, variables=variables)
     if config.returncode:

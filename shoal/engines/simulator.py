@@ -5,7 +5,6 @@ from collections.abc import Generator, Sequence
 from concurrent.futures import Executor
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -20,9 +19,7 @@ from shoal.simulator import play as simulator
 from shoal.simulator.explore import explore
 from shoal.simulator.shrink import SimulatorShrinker
 from shoal.simulator.versions import describe_versions
-
-if TYPE_CHECKING:
-    from shoal.web.runs import RunRecording
+lazy from shoal.web.runs import RunRecording, replay_and_record_run
 
 
 class SimulatorEngine(Engine):
@@ -69,8 +66,6 @@ class SimulatorEngine(Engine):
         return simulator.play(selected, seed + other_seed).result
 
     def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:
-        from shoal.web.runs import replay_and_record_run  # slow to import
-
         return replay_and_record_run(self.scenario_for_seed(scenario, result.seed), result)
 
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result]:

@@ -12,6 +12,9 @@ from shoal.scenario.files.load import read_file, resolve_references
 from shoal.scenario.files.node_settings import MIRROR, has_internet, permitted_settings
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
+lazy from shoal.cluster.testbed.compose.runner import read_model
+lazy from shoal.cluster.testbed.images.local_engines import LocalEngines
+lazy from shoal.cluster.testbed.images.wanted import wanted_images
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,15 +93,10 @@ def require_engine(scenario: Scenario, choice: EngineChoice, live: str) -> None:
 
 
 def _read_model(paths: Sequence[Path], variables: Mapping[str, str] | None = None) -> Mapping[str, Any]:
-    from shoal.cluster.testbed.compose.runner import read_model  # slow to import
-
     return read_model(paths, variables=variables)
 
 
 def _local_engine_has_all_images(scenario: Scenario) -> bool:
-    from shoal.cluster.testbed.images.local_engines import LocalEngines  # slow to import
-    from shoal.cluster.testbed.images.wanted import wanted_images
-
     engines = LocalEngines(is_enabled=True)
     names = {use.name for use in wanted_images(scenario, None) if use.is_required}
     return bool(names) and all(map(engines.find, names))

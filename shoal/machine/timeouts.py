@@ -17,11 +17,9 @@ import select
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    import asyncio
-    import subprocess
+from typing import Any
+lazy import asyncio
+lazy from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpired
 
 VARIABLE = "SHOAL_TIMEOUT_FACTOR"
 FACTOR_MIN, FACTOR_MAX = 0.001, 1000
@@ -178,8 +176,6 @@ def timeout(
     ``is_working`` can postpone the timeout by returning True, up to HANG_S seconds in total. On virtual time,
     this is a plain asyncio.timeout.
     """
-    import asyncio
-
     if _running_virtual_time_loop():
         return asyncio.timeout(seconds)
     return _enforce_deadline(Deadline(seconds, what, is_working), min(STEP_S, seconds))
@@ -190,8 +186,6 @@ def timeout_at(when: float) -> contextlib.AbstractAsyncContextManager[object]:
 
     Compute ``when`` from timeouts.now(), not from the event loop's clock.
     """
-    import asyncio
-
     if _running_virtual_time_loop():
         return asyncio.timeout_at(when)
     seconds = when - _clock.now()
@@ -200,8 +194,6 @@ def timeout_at(when: float) -> contextlib.AbstractAsyncContextManager[object]:
 
 @contextlib.asynccontextmanager
 async def _enforce_deadline(deadline: Deadline, first_s: float) -> AsyncIterator[None]:
-    import asyncio
-
     loop = asyncio.get_running_loop()
     timer: asyncio.TimerHandle
 
@@ -227,8 +219,6 @@ async def wait(futures: Sequence[asyncio.Future[Any]], seconds: float) -> None:
 
     On timeout, just return: the futures are not cancelled, and no exception is raised.
     """
-    import asyncio
-
     if _running_virtual_time_loop():
         await asyncio.wait(futures, timeout=seconds)
         return
@@ -237,10 +227,8 @@ async def wait(futures: Sequence[asyncio.Future[Any]], seconds: float) -> None:
             await asyncio.wait(futures)
 
 
-def run(command: Sequence[Any], deadline: Deadline, **options: Any) -> subprocess.CompletedProcess[str]:
+def run(command: Sequence[Any], deadline: Deadline, **options: Any) -> CompletedProcess[str]:
     """Run a command without input, and capture its output as text. Raises OSError, also TimeoutError."""
-    from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpired
-
     deadline.leave_virtual_time()
     with Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=PIPE, errors="replace", **options) as process:  # noqa: S603 - no shell
         try:

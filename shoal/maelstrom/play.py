@@ -31,6 +31,7 @@ from shoal.scenario.results.gaps import doubts_from
 from shoal.search.runs import confirm_by_replay
 from shoal.simulator.loop import VirtualClock, VirtualTimeLoop
 from shoal.simulator.loop import run as run_on_virtual_time
+lazy from shoal.maelstrom.containers.launcher import open_container_launcher
 
 
 class ElapsedTimeClock(SystemClock):
@@ -88,10 +89,6 @@ async def _launch_programs_and_run_test(
         else:
             root = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="shoal-maelstrom-")))
         if settings.cluster:
-            from shoal.maelstrom.containers.launcher import (
-                open_container_launcher,
-            )  # slow to import, and rarely needed
-
             containers = open_container_launcher(settings.cluster, settings.options.nodes, choice, root)
             launcher = await opened.enter_async_context(containers)
             place = ExecutionEnvironment(

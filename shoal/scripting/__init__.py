@@ -6,6 +6,7 @@ during a call.
 """
 
 from shoal.judge.verdict import Undecided
+from shoal.machine.descriptor_limit import raise_open_file_limit
 from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
@@ -14,3 +15,5 @@ from shoal.scripting.swarm import Swarm
 from shoal.scripting.worlds import live, play, simulated
 
 __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
+
+raise_open_file_limit()  # not in `import shoal`, which pytest runs in every project that has Shoal installed

@@ -42,6 +42,7 @@ from shoal.simulator.loop import VirtualTimeLoop
 from shoal.simulator.play import check_failure_reproduces
 from shoal.simulator.play import play as play_simulated
 from shoal.simulator.testbed import open_simulation
+lazy from shoal.trial.entry import play_finding
 
 
 class _Default(int):
@@ -245,8 +246,6 @@ def play(
                 lambda variant: play_live(variant, seed=seed, allow_local=allow_local, local_images=True),
                 read,
             )
-        from shoal.trial.entry import play_finding  # other scenarios start without it
-
         return play_finding(read, allow_local=allow_local, local_images=True)
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest, allow_local=allow_local)
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")

@@ -23,6 +23,7 @@ from shoal.web.journal import ClusterEventJournal
 from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.walks import PacketPathRecorder
+lazy from shoal.web.collector import ClusterPoller
 
 TICK_S = 0.05
 ANSWERS_MAX = 20_000
@@ -136,8 +137,6 @@ async def record_live_cluster(
     Traffic on the fast path is not captured, so it keeps its speed. No packets are captured at all if the
     scenario measures throughput, or if ``captures`` is false.
     """
-    from shoal.web.collector import ClusterPoller  # gRPC is slow to import
-
     journal, captures = recording.journal, captures and not measures_throughput(scenario)
     collector = ClusterPoller(
         name,

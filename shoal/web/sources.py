@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.record import ClusterError
@@ -11,9 +11,10 @@ from shoal.node.config import NodeConfig
 from shoal.web.actions import PageCommandRunner
 from shoal.web.collector import ClusterPoller
 from shoal.web.journal import KEPT_S, ClusterEventJournal
-
-if TYPE_CHECKING:
-    from shoal.scenario.schema.model import Scenario
+lazy from shoal.report.run_page import run_page_data
+lazy from shoal.scenario.faults.fork import remove_faults_after_times
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.web.runs import record_simulation
 
 
 class PageDataSource(Protocol):
@@ -84,10 +85,6 @@ class SimulationPageSource:
         self.journal, self.about = self._thread.submit(self._replay_without_faults, []).result()
 
     def _replay_without_faults(self, forks: list[str]) -> tuple[ClusterEventJournal, dict[str, Any]]:
-        from shoal.report.run_page import run_page_data
-        from shoal.scenario.faults.fork import remove_faults_after_times
-        from shoal.web.runs import record_simulation
-
         scenario = remove_faults_after_times(self._scenario, forks)
         recording, result = record_simulation(scenario, self._seed)
         again = " --without ".join([self._again, *forks])

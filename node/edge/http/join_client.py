@@ -20,6 +20,7 @@ from ...errors import InvalidParameter, Unavailable
 from ...model.join_token import ca_certificate_fingerprint, parse
 from ...model.member import Role
 from ...swarm.joining import JoinRequest, JoinResponse
+lazy from ..tls import x509
 
 ANSWER_BYTES_MAX = 64 * 1024
 TIMEOUT_S = 10.0
@@ -71,8 +72,6 @@ async def ensure_joined(config: NodeConfig) -> NodeConfig:
 
 
 async def _request_to_join_swarm(config: NodeConfig, certificates: Path) -> JoinResponse:
-    from ..tls import x509  # slow to import, and needed only to join
-
     token = parse(config.join_token)
     if token is None:
         raise InvalidParameter('invalid join token: "docker swarm join-token worker" on a manager shows one')

@@ -7,7 +7,7 @@ import socket
 from collections import deque
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from shoal.machine import timeouts
 
@@ -16,10 +16,8 @@ from ...model.status import FastPathStatus
 from ..keeper import messages
 from ..keeper.messages import Request
 from . import start as keeper_start
-
-if TYPE_CHECKING:  # callers that only delete files need not import the packet code
-    from ..fast_path.client import FastPathClient, FastPathConnection
-    from ..veth.wire import VethFrameRelay
+lazy from ..fast_path.client import FastPathClient, FastPathConnection
+lazy from ..veth.wire import VethFrameRelay
 
 ANSWER_S = timeouts.HANG_S
 """The default request timeout."""

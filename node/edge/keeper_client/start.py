@@ -17,7 +17,7 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from shoal.advice.packages import install_command
 from shoal.linux import crun, namespaces
@@ -28,9 +28,7 @@ from ...errors import TimedOut, Unavailable
 from ..keeper import user_ids
 from ..keeper.control_groups import PLACE, UNIT
 from ..keeper.user_ids import ContainerIdMaps
-
-if TYPE_CHECKING:
-    from ..fast_path.client import FastPathConnection
+lazy from ..fast_path.client import FastPathConnection
 
 GREETING_BYTES_MAX = 65_536
 

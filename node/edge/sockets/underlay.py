@@ -40,6 +40,7 @@ from .datagram_receiver import LEAD_S, DatagramReceiver, Receive, Unpack, split_
 from .local_links import UnixSocketLinkListener, UnixSocketLinkPool
 from .send_batching import Address, SendBatcher, send, send_batch
 from .sender_check import UdpSenderTrustCache
+lazy from ...wire.segment_batches import BatchCodec
 
 SENDERS = 8
 """Number of sending sockets, a power of two; the flow's hash chooses one."""
@@ -231,8 +232,6 @@ def _choose_batch_functions(address: str) -> tuple[Callable[[SuperFrame], memory
     if address.startswith("127.") or find_spec("numpy") is None:
         return lambda frame: memoryview(b"".join(frame.split_into_frames())), split_batch
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or NumPy starts a thread for each core
-    from ...wire.segment_batches import BatchCodec
-
     codec = BatchCodec()
     return codec.cut, codec.join
 

@@ -7,16 +7,14 @@ callers without a certificate from the right CA.
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 
 from ...errors import Forbidden
 from ...interfaces import Telemetry
 from .credentials import ReloadingTlsCredentials
-
-if TYPE_CHECKING:
-    from .x509 import CertificateSubject
+lazy from .x509 import CertificateSubject, certificate_info
 
 NODES, BENCH = ("manager", "worker"), ("client",)
 ADMITTED = {
@@ -61,8 +59,6 @@ def _describe_certificate_holder(caller: CertificateSubject | None) -> str:
 
 @lru_cache(CALLERS_MAX)
 def _certificate_subject(certificate: bytes) -> CertificateSubject | None:
-    from .x509 import certificate_info  # slow to import, and needed only with certificates
-
     return certificate_info(certificate).subject
 
 

@@ -17,6 +17,7 @@ from shoal.machine.installation import manual_page
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from ...errors import Unavailable
+lazy from . import x509
 
 Stamps = tuple[tuple[int, int], ...]
 
@@ -84,8 +85,6 @@ class ReloadingTlsCredentials:
         If ``holder`` is given as (node name, swarm role), the certificate must also be issued for that
         holder.
         """
-        from . import x509  # slow to import, and needed only with certificates
-
         files = self._current_pem_files()
         key_pair = x509.KeyPair(files.certificate, files.key)
         try:
@@ -105,8 +104,6 @@ class ReloadingTlsCredentials:
         certificate.
         """
         if _file_mtimes_and_inodes(self.directory) != self._files.stamps:
-            from . import x509
-
             try:
                 files = _read_pem_files(self.directory)
                 if x509.key_matches_certificate(x509.KeyPair(files.certificate, files.key)):

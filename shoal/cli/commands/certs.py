@@ -4,7 +4,7 @@ import math
 import time
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -18,9 +18,15 @@ from shoal.cli.output import (
     print_table,
 )
 from shoal.machine.installation import manual_page
-
-if TYPE_CHECKING:
-    from shoal.cluster.authority import IssuedCertificate
+lazy from shoal.cluster.authority import (
+    IssuedCertificate,
+    create_certificate_authority,
+    issue_certificate,
+    list_certificates,
+)
+lazy from shoal.cluster.live.etcd import HISTORY_REVISIONS
+lazy from shoal.kvstore.etcd_connection import SERVER_NAME
+lazy from shoal.node.edge.tls.x509 import BadCertificate, CertificateSubject, format_utc
 
 SOON_DAYS = 14
 DAY_S = 86_400
@@ -76,8 +82,6 @@ def authority(name: str, days: int, directory: Path) -> None:
     shoal certs authority
     shoal certs authority --name classroom -C ~/classroom
     """
-    from shoal.cluster.authority import create_certificate_authority
-
     place = create_certificate_authority(directory, name, time.time(), days)
     click.echo(f"{place}: keep this directory secret. Its key can sign certificates for anybody.")
     print_next_step(suggested_certs_command("node node-1 --address IP", directory))
@@ -113,9 +117,6 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
     \b
     shoal certs etcd etcd-1 --address 10.0.0.1
     """
-    from shoal.cluster.live.etcd import HISTORY_REVISIONS
-    from shoal.kvstore.etcd_connection import SERVER_NAME
-
     place = _issue_certificate(name, "store", dns_names=(SERVER_NAME, "localhost", *dns_names), **details)
     click.echo(f"{place}: copy it only to the machine of this member.")
     print_next_step(
@@ -151,9 +152,6 @@ def list_all(directory: Path, as_json: bool) -> None:
     shoal certs list
     shoal certs list --json | jq -r '.[] | select(.days_left < 14) | .name'
     """
-    from shoal.cluster.authority import list_certificates
-    from shoal.node.edge.tls.x509 import format_utc
-
     now = time.time()
     certificates = list_certificates(directory)
     if as_json:
@@ -174,9 +172,6 @@ def list_all(directory: Path, as_json: bool) -> None:
 def _issue_certificate(
     name: str, part: Any, *, directory: Path, days: int, replace: bool, **places: Any
 ) -> Path:
-    from shoal.cluster.authority import issue_certificate
-    from shoal.node.edge.tls.x509 import BadCertificate, CertificateSubject
-
     try:
         subject = CertificateSubject(name, part, **places)
     except BadCertificate as error:

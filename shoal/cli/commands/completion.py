@@ -3,6 +3,8 @@
 import click
 from click.shell_completion import get_completion_class
 
+lazy from shoal.cli.main import shoal
+
 
 @click.command()
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
@@ -14,8 +16,6 @@ def command(shell: str) -> None:
     eval "$(shoal completion zsh)"           in ~/.zshrc
     shoal completion fish | source           in config.fish
     """
-    from shoal.cli.main import shoal
-
     kind = get_completion_class(shell)
     assert kind is not None, f"click completes {shell}"
     click.echo(kind(shoal, {}, "shoal", "_SHOAL_COMPLETE").source())

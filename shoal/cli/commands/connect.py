@@ -7,6 +7,7 @@ import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import manual_epilog, name_option, print_next_step
+lazy from shoal.cluster.remote import connect
 
 
 @click.command(epilog=manual_epilog("reference/cluster/machines.md"))
@@ -26,8 +27,6 @@ def command(store: tuple[str, ...], certificates: Path | None, name: str) -> Non
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom
     shoal chaos partition node-1 node-2 --for 20s --name classroom
     """
-    from shoal.cluster.remote import connect
-
     cluster = asyncio.run(connect(name, store, certificates))
     names = ", ".join(entry.config.name for entry in cluster.nodes)
     click.echo(f"Cluster {name}: {names}", err=True)

@@ -4,6 +4,7 @@ import click
 
 from shoal.cli.output import json_option, print_json
 from shoal.cli.terminal import set_status_line, styled
+lazy from shoal.cli.doctor import CHECKS
 
 COLOURS = {"ok": "green", "warning": "yellow", "missing": "red"}
 
@@ -20,8 +21,6 @@ def command(as_json: bool) -> int:
     shoal doctor
     shoal doctor --json | jq '.[] | select(.level != "ok")'
     """
-    from shoal.cli.doctor import CHECKS  # slow: it imports much of the node
-
     findings = {}
     for name, check in CHECKS.items():
         set_status_line(f"Checking: {name} ...")

@@ -6,6 +6,7 @@ import click
 
 from shoal.cli.output import name_option
 from shoal.cluster.record import require_live_cluster
+lazy from shoal.cluster.connections import etcdctl_path_and_environment
 
 
 @click.command(context_settings={"ignore_unknown_options": True, "help_option_names": []})
@@ -24,7 +25,5 @@ def command(context: click.Context, words: tuple[str, ...], name: str) -> None:
     if not words or words[0] in ("-h", "--help"):
         click.echo(context.get_help())
         return
-    from shoal.cluster.connections import etcdctl_path_and_environment
-
     binary, environment = etcdctl_path_and_environment(require_live_cluster(name, "etcd"))
     os.execve(binary, [str(binary), *words], environment)  # noqa: S606 - etcd's own, and no shell

@@ -17,6 +17,7 @@ from shoal.cluster.record import Cluster, ClusterError, require_live_cluster
 from shoal.node.edge.telemetry.log_lines import field
 from shoal.node.model.telemetry import TelemetryEvent
 from shoal.node.model.telemetry import schema as described
+lazy from shoal.cluster.event_stream import stream_events
 
 COLOURS = {
     "container": "green",
@@ -74,8 +75,6 @@ async def _print_events(
     kind: str | None,
     as_json: bool,
 ) -> None:
-    from shoal.cluster.event_stream import stream_events
-
     shown = 0
     async with aclosing(
         stream_events(broker, cluster, follow=follow, warn=partial(click.echo, err=True))

@@ -3,7 +3,7 @@
 import shlex
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -11,9 +11,13 @@ from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors
 from shoal.cli.output import dask_options, json_option, print_json, print_next_step
 from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import set_status_line
-
-if TYPE_CHECKING:
-    from shoal.course.teacher.classroom import ClassGrader
+lazy from shoal.course.loading.load import find, load
+lazy from shoal.course.teacher import formats, pages
+lazy from shoal.course.teacher.autograder import write_autograder
+lazy from shoal.course.teacher.classroom import ClassGrader, describe_skipped_file
+lazy from shoal.course.teacher.exports import find_submissions
+lazy from shoal.judge.values import counted
+lazy from shoal.pools.dask_pool import dask_executor
 
 MISTAKES_SHOWN = 3
 
@@ -79,10 +83,6 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
     shoal grade ./my-lab submissions/ --on tls://scheduler:8786
     shoal grade 2 --autograder autograder.zip
     """
-    from shoal.course.loading.load import find, load
-    from shoal.course.teacher.autograder import write_autograder
-    from shoal.course.teacher.classroom import ClassGrader
-
     if (submissions is None) == (autograder is None):
         raise click.UsageError("name either the folder with the submissions, or --autograder FILE")
     if (seeds := options.pop("seeds")) is not None:
@@ -119,12 +119,6 @@ def _autograder_arguments(classroom: ClassGrader) -> list[str]:
 def _grade_submissions(
     classroom: ClassGrader, folder: Path, *, jobs: int | None, on: str, insecure: bool, as_json: bool
 ) -> None:
-    from shoal.course.teacher import formats, pages
-    from shoal.course.teacher.classroom import describe_skipped_file
-    from shoal.course.teacher.exports import find_submissions
-    from shoal.judge.values import counted
-    from shoal.pools.dask_pool import dask_executor
-
     if folder.resolve() in (classroom.out.resolve(), classroom.out.resolve().parent):
         raise click.UsageError(f"{classroom.out} would look like a submission: choose --out outside {folder}")
     submissions, strays = find_submissions(folder)

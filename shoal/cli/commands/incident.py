@@ -2,10 +2,10 @@
 
 import shutil
 import textwrap
-from typing import TYPE_CHECKING
 
 import click
 from click.shell_completion import CompletionItem
+lazy import msgspec
 
 from shoal.advice.suggestions import export_path_command, is_shoal_on_path, suggested_command
 from shoal.cli.output import (
@@ -20,11 +20,13 @@ from shoal.cli.output import (
 from shoal.cli.parameter_types import ParamType
 from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
-
-if TYPE_CHECKING:
-    from shoal.scenario.incidents.incident import Incident, WalkthroughCommand
-    from shoal.scenario.results.result import Result
-    from shoal.scenario.schema.model import Scenario
+lazy from shoal.cluster.testbed.play import play as play_live
+lazy from shoal.report.summary import format_timed_event, summary
+lazy from shoal.scenario.incidents.incident import Incident, WalkthroughCommand, incident, names
+lazy from shoal.scenario.results.result import Result
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.simulator.explore import explore
+lazy from shoal.simulator.play import play
 
 WIDTH_MAX = 96
 
@@ -38,8 +40,6 @@ class IncidentNameParam(ParamType):
         self, ctx: click.Context, param: click.Parameter, incomplete: str
     ) -> list[CompletionItem]:
         """Return the incident names that start with ``incomplete``, for tab completion."""
-        from shoal.scenario.incidents.incident import names
-
         return [CompletionItem(name) for name in names() if name.startswith(incomplete)]
 
 
@@ -60,8 +60,6 @@ def command() -> None:
 @json_option
 def list_command(as_json: bool) -> None:
     """Show all incidents."""
-    from shoal.scenario.incidents.incident import incident, names
-
     pages = {name: incident(name).page for name in names()}
     if as_json:
         shown = [
@@ -121,10 +119,6 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
     The run is expected to show the failure, or to pass if you give --fixed. Exit code 0: as expected; 1: not
     as expected; 3: undecided.
     """
-    import msgspec
-
-    from shoal.report.summary import summary
-
     if live and (seed or seeds is not None):
         option = "--seed" if seed else "--seeds"
         raise click.UsageError(f"a live cluster has no seed: use {option} or --live, not both")
@@ -132,8 +126,6 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
         return 2
     scenario = incident.fixed if fixed else incident.faulty
     if seeds is not None:
-        from shoal.simulator.explore import explore
-
         chosen = parse_seeds_option(seeds, seed)
         runs = iter_runs_showing_progress(explore(scenario, chosen), len(chosen))
         seed = next(
@@ -168,8 +160,6 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
 
 def _play_scenario(scenario: Scenario, seed: int | None, *, silent: bool) -> Result:
     """Play a scenario in a simulation, or on a live cluster if ``seed`` is None."""
-    from shoal.report.summary import format_timed_event
-
     starting = ClusterStartProgress()
 
     def emit(at: float, what: str) -> None:
@@ -178,17 +168,11 @@ def _play_scenario(scenario: Scenario, seed: int | None, *, silent: bool) -> Res
             click.echo(format_timed_event(at, what))
 
     if seed is None:
-        from shoal.cluster.testbed.play import play as play_live
-
         return play_live(scenario, emit=emit, progress=starting.show_ready_count)
-    from shoal.simulator.play import play
-
     return play(scenario, seed, emit=emit).result
 
 
 def _find_incident(name: str) -> Incident | None:
-    from shoal.scenario.incidents.incident import incident, names
-
     try:
         return incident(name)
     except KeyError:

@@ -4,12 +4,16 @@ from pathlib import Path
 from typing import Any
 
 import click
+lazy import msgspec
 
 from shoal.cli.output import json_option, print_error
 from shoal.judge import edn
 from shoal.judge.isolation.levels import LEVELS
 from shoal.judge.jepsen import BadHistory, escape_surrogates, freeze_json
-from shoal.scenario.models.foreign import NAMES
+from shoal.scenario.models.foreign import NAMES, judge_history_file
+lazy from shoal.judge.verdict import Verdict
+lazy from shoal.report.summary import verdict_line, verdict_reason_lines, workload_lines
+lazy from shoal.scenario.workload.kept import judge_saved_run
 
 
 def _parse_initial_value(_context: object, _option: object, text: str | None) -> Any:
@@ -58,13 +62,6 @@ def command(path: Path, model: str | None, isolation: str | None, as_json: bool,
 
     Exit code 0: passed; 1: failed; 2: the history cannot be read; 3: undecided.
     """
-    import msgspec
-
-    from shoal.judge.verdict import Verdict
-    from shoal.report.summary import verdict_line, verdict_reason_lines, workload_lines
-    from shoal.scenario.models.foreign import judge_history_file
-    from shoal.scenario.workload.kept import judge_saved_run
-
     if (path / "history.edn").exists() and not (path / "verdict.json").exists():  # a folder of Jepsen's store
         path /= "history.edn"
     if path.is_dir() == bool(model):

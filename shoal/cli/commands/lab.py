@@ -7,7 +7,7 @@ import shutil
 import sys
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -18,12 +18,20 @@ from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, ru
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
-from shoal.course.students import LANGUAGES
+from shoal.course.students import LANGUAGES, STUDENT
 from shoal.machine.installation import manual_page
-
-if TYPE_CHECKING:
-    from shoal.course.workplace import StudentLabFolder
-
+lazy from shoal.cli.in_container import compose_hosts
+lazy from shoal.cluster.lifecycle import delete
+lazy from shoal.cluster.record import NAME, ClusterError
+lazy from shoal.cluster.record import load as load_cluster
+lazy from shoal.course.grading import grade
+lazy from shoal.course.lab_clusters import choose_cluster, is_lab_cluster
+lazy from shoal.course.loading.load import LABS, ORDER, built_in_labs, find, load
+lazy from shoal.course.shell import find_docker
+lazy from shoal.course.teacher.verify import SOLUTION, untested_checks, verify, wrong_answers
+lazy from shoal.course.workplace import TEXT, StudentLabFolder
+lazy from shoal.judge.values import counted
+lazy from shoal.pools.process_pool import play_seeds
 
 TEMPLATES = {"commands": "template", "program": "template-program", "image": "template-image"}
 """The folder in labs/ for each kind of lab."""
@@ -44,8 +52,6 @@ def command() -> None:
 @json_option
 def list_labs(as_json: bool) -> None:
     """Show the labs that come with Shoal, in the recommended order."""
-    from shoal.course.loading.load import ORDER, built_in_labs, load
-
     labs = {int(folder.name[:2]): load(folder).parse_with_seed(0) for folder in built_in_labs()}
     rows = [
         (number, lab.title, lab.max_points, lab.answer_kind, lab.aim)
@@ -87,11 +93,6 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     shoal lab start 10 --language javascript
     shoal lab start ./lab-of-my-teacher
     """
-    from shoal.course.loading.load import find
-    from shoal.course.shell import find_docker
-    from shoal.course.students import STUDENT
-    from shoal.course.workplace import TEXT, StudentLabFolder
-
     with convert_lab_errors("preparing the lab"):
         if lab is None:
             if student or course:
@@ -141,9 +142,6 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
 
 def _choose_cluster(place: StudentLabFolder, name: str) -> str:
     """Return the name of the lab's cluster. Unless the user has chosen it, avoid one that has other work."""
-    from shoal.cluster.record import NAME
-    from shoal.course.lab_clusters import choose_cluster
-
     names = [name]
     if click.get_current_context().get_parameter_source("name") is ParameterSource.DEFAULT:
         further = [place.recorded_cluster or "", f"lab-{place.source.name}", f"lab-{place.student_seed}"]
@@ -160,11 +158,7 @@ def _choose_cluster(place: StudentLabFolder, name: str) -> str:
 
 def _check_name_is_free_for_lab(name: str) -> None:
     """Raise ClusterError if the user's own cluster has this name."""
-    from shoal.cli.in_container import compose_hosts
-    from shoal.cluster.record import ClusterError, load
-    from shoal.course.lab_clusters import is_lab_cluster
-
-    if (cluster := load(name)) and not (is_lab_cluster(name) or compose_hosts.is_connected(name)):
+    if (cluster := load_cluster(name)) and not (is_lab_cluster(name) or compose_hosts.is_connected(name)):
         state = "stopped" if cluster.is_stopped else "already running"
         raise ClusterError(
             f'cluster "{name}" is {state}, and belongs to no lab: '
@@ -185,9 +179,6 @@ def _start_or_resume_cluster(place: StudentLabFolder, name: str, *, is_live: boo
 
 def _make_room_in_console(name: str) -> None:
     """Disconnect from the hosts of Docker Compose if they have this name: a lab needs new hosts."""
-    from shoal.cli.in_container import compose_hosts
-    from shoal.cluster.lifecycle import delete
-
     if compose_hosts.is_connected(name):
         delete(name)
         back = f"{suggested_command('down')} && {suggested_command('up -d')}"
@@ -208,8 +199,6 @@ def check(seeds: str | None, name: str, as_json: bool) -> int:
 
     Exit code 0: you have all points. 1: a check fails. 3: no check fails, but a check is undecided.
     """
-    from shoal.course.grading import grade
-
     with convert_lab_errors("checking"):
         place = lab_folder_to_run()
         has_cluster = place.parsed_lab.answer_kind == "commands"
@@ -261,9 +250,6 @@ def hint(level: int, as_json: bool) -> None:
 )
 def new(folder: Path, like: str, kind: str | None) -> None:
     """Create a new lab in FOLDER (for teachers)."""
-    from shoal.course.loading.load import LABS, find
-    from shoal.course.teacher.verify import SOLUTION
-
     if folder.exists():
         raise click.UsageError(f"{folder} exists already: choose another name")
     if like and kind:
@@ -303,11 +289,6 @@ def new(folder: Path, like: str, kind: str | None) -> None:
 @json_option
 def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json: bool) -> int:
     """Test that a lab gives its solution all points, and fails each wrong answer for the expected reason."""
-    from shoal.course.loading.load import find, load
-    from shoal.course.teacher.verify import untested_checks, verify, wrong_answers
-    from shoal.judge.values import counted
-    from shoal.pools.process_pool import play_seeds
-
     chosen = parse_seeds_option(seeds, 0)
     problems: list[str] = []
     with convert_lab_errors("verifying"):

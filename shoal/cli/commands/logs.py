@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterator
 from datetime import datetime
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -16,9 +16,8 @@ from shoal.cli.terminal import styled
 from shoal.cluster.record import ClusterError, require_cluster, require_running_cluster
 from shoal.node.edge.telemetry.log_lines import format_json_log_line, format_text_log_line, read
 from shoal.node.settings import LOG_LEVELS
-
-if TYPE_CHECKING:
-    from shoal.cluster.hosts.host import Host
+lazy from shoal.cli.node_calls import call_nodes
+lazy from shoal.cluster.hosts.host import Host, open_host
 
 POLL_S = 0.2
 COLORS = {"debug": "bright_black", "warning": "yellow", "error": "red"}
@@ -47,12 +46,8 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     cluster = require_cluster(name) if set_level is None else require_running_cluster(name)
     names = nodes or tuple(entry.config.name for entry in cluster.nodes)
     if set_level is None:
-        from shoal.cluster.hosts.host import open_host  # slow to import
-
         _print_logs([open_host(cluster, node) for node in names], **shown)
         return
-    from shoal.cli.node_calls import call_nodes
-
     entries = [cluster.node_by_name(node) for node in names]
     previous_levels = call_nodes(entries, lambda client: client.set_log_level(set_level))
     for entry, before in zip(entries, previous_levels, strict=True):

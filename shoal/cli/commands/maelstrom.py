@@ -24,6 +24,15 @@ from shoal.maelstrom.adversary import LASTING_KINDS
 from shoal.maelstrom.faults import KINDS
 from shoal.maelstrom.programs.choice import ProgramInvocation
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
+lazy from shoal.advice import borrowed_packages
+lazy from shoal.cli.maelstrom_runs import MaelstromTestRunner
+lazy from shoal.cluster.record import ClusterError, load
+lazy from shoal.maelstrom.network import Latency
+lazy from shoal.maelstrom.programs.choose import choose
+lazy from shoal.maelstrom.programs.launcher import StartError
+lazy from shoal.maelstrom.real_time_gaps import why_not_in_containers
+lazy from shoal.maelstrom.workloads.workload import Options
+lazy from shoal.node.errors import Failed
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",
@@ -188,13 +197,6 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
     ARGUMENTS are passed to the program. Exit code 0: passed; 1: failed; 2: the program cannot start; 3:
     undecided.
     """
-    from shoal.cli.maelstrom_runs import MaelstromTestRunner
-    from shoal.cluster.record import ClusterError
-    from shoal.maelstrom.programs.choose import choose
-    from shoal.maelstrom.programs.launcher import StartError
-    from shoal.maelstrom.real_time_gaps import why_not_in_containers
-    from shoal.node.errors import Failed
-
     _reject_unicode_dashes(arguments)
     request = seed_search_from_options(options, "--test-count" if options["seeds"] is None else "--seeds")
     if options["in_containers"]:
@@ -276,9 +278,6 @@ def _check_in_containers_options(options: dict[str, Any]) -> None:
 
 
 def _settings_from_options(options: dict[str, Any]) -> Settings:
-    from shoal.maelstrom.network import Latency
-    from shoal.maelstrom.workloads.workload import Options
-
     count = options["node_count"]
     # As in Maelstrom: names start at n0 if --node-count is given, else at n1.
     nodes = options["nodes"] or tuple(f"n{number}" for number in (range(count) if count else range(1, 6)))
@@ -310,14 +309,10 @@ def _settings_from_options(options: dict[str, Any]) -> Settings:
 
 
 def _warn_of_shoals_python(choice: ProgramInvocation, options: dict[str, Any]) -> None:
-    from shoal.advice import borrowed_packages
-
     remedy = "to use your own, write --bin {python} before the file, and leave out --jail"
     if choice.language != "python":
         return
     if options["in_containers"]:
-        from shoal.cluster.record import load
-
         if (cluster := load(options["name"])) and cluster.nodes[0].config.python:
             return
         remedy = borrowed_packages.remedy_for_cluster(options["name"])

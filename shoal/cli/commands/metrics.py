@@ -3,12 +3,14 @@
 from contextlib import closing
 
 import click
+lazy import yaml
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import manual_epilog, name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.hosts.logs import METRICS_USER, metrics_address
 from shoal.cluster.record import Cluster, require_live_cluster
+lazy from shoal.cluster.hosts.host import open_host
 
 
 @click.command(epilog=manual_epilog("reference/cluster/observing.md"))
@@ -29,16 +31,12 @@ def command(node: str | None, prometheus: bool, name: str) -> None:
     elif node is None:
         raise click.UsageError(f"name a host: {suggested_command('metrics node-1', name)}")
     else:
-        from shoal.cluster.hosts.host import open_host  # slow to import
-
         with closing(open_host(cluster, node)) as host:
             click.echo(host.logs.read_metrics(), nl=False)
 
 
 def prometheus_configuration(cluster: Cluster) -> str:
     """Return the YAML configuration for Prometheus."""
-    import yaml  # slow to import, and only needed here
-
     configs = [entry.config for entry in cluster.nodes if entry.config.metrics_port]
     job: dict[str, object] = {
         "job_name": "shoal",

@@ -7,6 +7,7 @@ import click
 
 from shoal.cli.output import CommandGroup, manual_epilog, name_option
 from shoal.cluster.record import ClusterError, require_live_cluster
+lazy from shoal.cluster.event_stream import connect_to_broker
 
 
 @click.group(cls=CommandGroup, epilog=manual_epilog("reference/cluster/observing.md"))
@@ -54,8 +55,6 @@ def _broker_address(name: str) -> str:
 
 
 async def _subscribe(place: str, topics: tuple[str, ...], count: int | None) -> None:
-    from shoal.cluster.event_stream import connect_to_broker
-
     async with connect_to_broker(place) as client:
         for topic in topics:
             await client.subscribe(topic, 1)
@@ -69,7 +68,5 @@ async def _subscribe(place: str, topics: tuple[str, ...], count: int | None) -> 
 
 
 async def _publish(place: str, topic: str, message: str, *, retain: bool) -> None:
-    from shoal.cluster.event_stream import connect_to_broker
-
     async with connect_to_broker(place) as client:
         await client.publish(topic, message, 1, retain)

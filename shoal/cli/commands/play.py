@@ -2,9 +2,10 @@
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from msgspec import structs
 
 from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import local_images_option, python_interpreter_option
@@ -16,12 +17,19 @@ from shoal.cli.seeds import (
     seed_search_from_options,
     with_accepted_ids,
 )
-
-if TYPE_CHECKING:
-    from shoal.cli.compose_search import ProjectSurvey
-    from shoal.node.model.gaps import Gap
-    from shoal.scenario.results.result import Result
-    from shoal.scenario.schema.model import Scenario
+lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
+lazy from shoal.cli.live_runs import LiveScenarioRunner
+lazy from shoal.cli.terminal import StatusLine
+lazy from shoal.cluster.testbed.compose.runner import read_model
+lazy from shoal.cluster.testbed.play import play
+lazy from shoal.engines.python_warning import warn_in_command
+lazy from shoal.node.model.gaps import Gap
+lazy from shoal.scenario.files.compose_files import is_compose_project
+lazy from shoal.scenario.files.load import ScenarioError, load
+lazy from shoal.scenario.results.result import Result
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+lazy from shoal.scenario.worlds.testbed import Unsupported
 
 FUSE_DEVICE = "/dev/fuse"
 
@@ -64,19 +72,8 @@ def command(
     At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and
     restarts killed hosts. Exit code 0: passed; 1: failed; 2: cannot be played on this cluster; 3: undecided.
     """
-    from msgspec import structs
-
-    from shoal.cli.live_runs import LiveScenarioRunner
-    from shoal.cluster.testbed.compose.runner import read_model
-    from shoal.engines.python_warning import warn_in_command
-    from shoal.scenario.files.compose_files import is_compose_project
-    from shoal.scenario.files.load import ScenarioError, load
-    from shoal.scenario.worlds.testbed import Unsupported
-
     is_project = is_compose_project(file)
     if is_project:
-        from shoal.cli.compose_search import with_default_seeds
-
         options = with_default_seeds(options)
     request = seed_search_from_options(options)
     gaps: list[Gap] = []
@@ -113,13 +110,6 @@ def command(
 
 def _survey_of(project: Path, cluster: str, python: dict[str, str], options: dict[str, Any]) -> ProjectSurvey:
     """Return the survey that finds a project's stores on a live cluster."""
-    from msgspec import structs
-
-    from shoal.cli.compose_search import ProjectSurvey
-    from shoal.cli.terminal import StatusLine
-    from shoal.cluster.testbed.play import play
-    from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-
     status = StatusLine()
 
     def survey(scenario: Scenario) -> Result:

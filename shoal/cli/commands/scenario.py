@@ -3,15 +3,22 @@
 import json
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import CommandGroup, json_option, print_error, print_json, print_next_step, print_table
-
-if TYPE_CHECKING:
-    from shoal.scenario.schema.model import Scenario
+lazy from shoal.cluster.testbed.compose.runner import InvalidComposeProject, read_model
+lazy from shoal.scenario.compose.servers import ready_client_suggestions
+lazy from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
+lazy from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
+lazy from shoal.scenario.files.node_settings import setting_notices
+lazy from shoal.scenario.files.projects import read_project_with_default_variables
+lazy from shoal.scenario.invariants.catalogue import KINDS
+lazy from shoal.scenario.schema.json_schema import schema as described
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.scenario.worlds.testbed import Unsupported
 
 
 @click.group(cls=CommandGroup)
@@ -34,9 +41,6 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
     Also list the settings that need --allow-local, such as those that start a program or write a file.
     Suggest a ready client for each server that has one.
     """
-    from shoal.scenario.files.load import ScenarioError
-    from shoal.scenario.files.node_settings import setting_notices
-
     checked: list[dict[str, Any]] = []
     for file in files:
         try:
@@ -61,12 +65,6 @@ def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
 
     Return the scenario, and the suggestions of ready clients.
     """
-    from shoal.cluster.testbed.compose.runner import InvalidComposeProject, read_model
-    from shoal.scenario.compose.servers import ready_client_suggestions
-    from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
-    from shoal.scenario.files.projects import read_project_with_default_variables
-    from shoal.scenario.worlds.testbed import Unsupported
-
     try:
         scenario, positions = read_file(file, quiet=True, allow_local=True, read_model=read_model)
         scenario = resolve_references(scenario, positions, file, read_model=read_model)
@@ -83,8 +81,6 @@ def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
 @command.command()
 def schema() -> None:
     """Print the JSON schema of scenario files, for editors."""
-    from shoal.scenario.schema.json_schema import schema as described
-
     click.echo(json.dumps(described(), indent=2))
 
 
@@ -92,8 +88,6 @@ def schema() -> None:
 @json_option
 def list_steps(as_json: bool) -> None:
     """List the steps that a timeline can have, and their keys."""
-    from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
-
     if as_json:
         print_json([asdict(step) for step in list_step_syntaxes()])
         return
@@ -117,8 +111,6 @@ def list_steps(as_json: bool) -> None:
 @json_option
 def list_invariants(as_json: bool) -> None:
     """List the invariants: the rules that must always hold in Shoal's swarm."""
-    from shoal.scenario.invariants.catalogue import KINDS
-
     rows = [(kind.name, kind.description) for kind in KINDS]
     if as_json:
         print_json([{"name": name, "sentence": sentence} for name, sentence in rows])

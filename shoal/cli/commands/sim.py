@@ -1,10 +1,12 @@
 """shoal sim: plays a scenario on virtual time, with one seed or many."""
 
 import shlex
+from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.exit_codes import report_error
@@ -25,13 +27,24 @@ from shoal.cli.seeds import (
 )
 from shoal.cli.terminal import StatusLine, print_stderr_line
 from shoal.machine.architecture import why_no_guest_kernel
-
-if TYPE_CHECKING:
-    from shoal.cli.compose_search import ProjectSurvey
-    from shoal.engines.engine import Engine
-    from shoal.node.model.gaps import Gap
-    from shoal.scenario.results.result import Result
-    from shoal.scenario.schema.model import Scenario
+lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
+lazy from shoal.cli.debug import run_to_debug_prompt
+lazy from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
+lazy from shoal.engines.choice import create_engine
+lazy from shoal.engines.engine import Engine, EngineOptions
+lazy from shoal.engines.guest import GuestKernelEngine
+lazy from shoal.engines.python_warning import warn_in_command
+lazy from shoal.guest.choice import choose_engine, load_scenario_and_choose_engine, require_engine
+lazy from shoal.guest.progress import Progress
+lazy from shoal.node.config import ConfigError
+lazy from shoal.node.errors import NodeError
+lazy from shoal.node.model.gaps import Gap
+lazy from shoal.scenario.files.compose_files import is_compose_project
+lazy from shoal.scenario.files.load import ScenarioError
+lazy from shoal.scenario.results import guest_run
+lazy from shoal.scenario.results.result import Result
+lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.scenario.worlds.testbed import Unsupported
 
 _PROMPT = (
     "opens a prompt in a single run",
@@ -122,21 +135,9 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
 
     Exit code 0: passed; 1: failed; 2: invalid file; 3: undecided.
     """
-    from contextlib import closing
-
-    from shoal.cli.debug import run_to_debug_prompt
-    from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
-    from shoal.node.config import ConfigError
-    from shoal.node.errors import NodeError
-    from shoal.scenario.files.compose_files import is_compose_project
-    from shoal.scenario.files.load import ScenarioError
-    from shoal.scenario.worlds.testbed import Unsupported
-
     options |= {"json": writer.as_json, "keep": writer.folder}
     is_project = is_compose_project(file)
     if is_project:
-        from shoal.cli.compose_search import with_default_seeds
-
         options = with_default_seeds(options)
     _check_options(options | {"report": writer.html, "junit": writer.junit})
     seed, request = options["seed"], seed_search_from_options(options)
@@ -164,16 +165,6 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
 
 def _survey_of(project: Path, options: dict[str, Any]) -> ProjectSurvey:
     """Return the survey that finds a project's stores in the guest kernel. Raises UsageError."""
-    from contextlib import closing
-
-    from msgspec.structs import replace
-
-    from shoal.cli.compose_search import ProjectSurvey
-    from shoal.engines.engine import EngineOptions
-    from shoal.engines.guest import GuestKernelEngine
-    from shoal.guest.choice import choose_engine, require_engine
-    from shoal.guest.progress import Progress
-
     if options["trace"]:
         raise click.UsageError(
             "--trace shows the simulator's events, and a project has real programs: use --keep"
@@ -197,15 +188,6 @@ def _survey_of(project: Path, options: dict[str, Any]) -> ProjectSurvey:
 
 def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scenario, Engine]:
     """Read a scenario, and choose its engine. Raises ScenarioError, Unsupported, NodeError, UsageError."""
-    from msgspec.structs import replace
-
-    from shoal.engines.choice import create_engine
-    from shoal.engines.engine import EngineOptions
-    from shoal.engines.python_warning import warn_in_command
-    from shoal.guest.choice import load_scenario_and_choose_engine, require_engine
-    from shoal.guest.progress import Progress
-    from shoal.scenario.results import guest_run
-
     scenario, choice = load_scenario_and_choose_engine(
         file,
         guest=options["guest"],

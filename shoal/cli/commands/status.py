@@ -3,9 +3,11 @@
 import os
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+lazy from rich.console import Group
+lazy from rich.table import Table
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli import service_status, site_status
@@ -21,10 +23,8 @@ from shoal.cli.output import (
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
 from shoal.node.model.network import lan_address6
-
-if TYPE_CHECKING:
-    from rich.console import Group
-    from rich.table import Table
+lazy from shoal.cli.node_status import node_statuses, query_statuses
+lazy from shoal.cluster.health import describe_failed_processes
 
 TIMEOUT_S = 1.0
 GAP = 2
@@ -44,9 +44,6 @@ COLUMNS = (
 
 def gather_status(name: str) -> dict[str, Any]:
     """Query a cluster's nodes, services and open ports, and return the data for `shoal status --json`."""
-    from shoal.cli.node_status import node_statuses, query_statuses
-    from shoal.cluster.health import describe_failed_processes
-
     cluster = require_cluster(name)
     with ThreadPoolExecutor(max_workers=16) as pool:
         nodes = list(pool.map(_query_node, cluster.nodes))
@@ -177,8 +174,6 @@ def render_status(gathered: dict[str, Any]) -> Group:
 
     The screen lists the cluster's nodes, services and published ports.
     """
-    from rich.console import Group
-
     parts: list[Table | str] = [build_table(COLUMNS, _node_rows(gathered), GAP)]
     for columns, rows in site_status.site_tables(gathered):
         parts += ["", build_table(columns, rows, GAP)]

@@ -8,6 +8,9 @@ import click
 from shoal.cli.output import json_option, local_images_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.results import FILE, ResultWriter, junit_option
+lazy from shoal.cli.try_runs import TryCommand, terminal_progress
+lazy from shoal.scenario.worlds.testbed import Unsupported
+lazy from shoal.trial.entry import ProjectTrial, TryCommandOptions
 
 
 class _CommandWithTestArguments(click.Command):
@@ -123,10 +126,6 @@ def command(
     Shoal reads the calls between the services, breaks services and single calls while COMMAND runs, and
     reports each weakness with its evidence. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
-    from shoal.cli.try_runs import TryCommand, terminal_progress
-    from shoal.scenario.worlds.testbed import Unsupported
-    from shoal.trial.entry import ProjectTrial, TryCommandOptions
-
     for option, file in (("--report", report), ("--junit", junit)):
         if file is not None and file.suffix in (".yaml", ".yml"):  # the option has taken the next argument
             raise click.BadParameter(

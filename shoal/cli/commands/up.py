@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 from click.core import ParameterSource
+lazy from rich.live import Live
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.in_container import compose_hosts
@@ -22,6 +23,14 @@ from shoal.cluster.record import Cluster, ClusterError, cluster_names, load
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.web.address import serve_live_page_on_demand
+lazy from shoal.advice.borrowed_packages import OPTION, describe_borrowed_packages, find_users_environment
+lazy from shoal.cli.commands.status import gather_status, render_status
+lazy from shoal.cli.rich_console import RichConsole
+lazy from shoal.cluster.simulated import lifecycle as simulated_lifecycle
+lazy from shoal.cluster.simulated import recording
+lazy from shoal.scenario.files.load import ScenarioError
+lazy from shoal.scenario.files.sites_file import load_topology
+lazy from shoal.scenario.schema.topology import SETTING, settings_for
 
 
 @click.command()
@@ -175,8 +184,6 @@ def command(
 
 
 def _warn_of_shoals_python() -> None:
-    from shoal.advice.borrowed_packages import OPTION, describe_borrowed_packages, find_users_environment
-
     if warning := describe_borrowed_packages((), (), OPTION, find_users_environment()):
         click.echo(f"Warning: in the image python, {warning}", err=True)
 
@@ -192,10 +199,6 @@ def _given_options() -> set[str]:
 
 def _add_sites(path: Path, options: dict[str, Any]) -> None:
     """Set the hosts and the topology in ``options`` from a file of sites. Raises ClusterError."""
-    from shoal.scenario.files.load import ScenarioError  # slow to import
-    from shoal.scenario.files.sites_file import load_topology
-    from shoal.scenario.schema.topology import SETTING, settings_for
-
     try:
         topology = load_topology(path)
     except ScenarioError as error:
@@ -268,9 +271,6 @@ def _refuse_options_of_live_clusters(options: ClusterOptions) -> None:
 
 def _start_simulated_cluster(options: ClusterOptions) -> Cluster:
     """Create a simulated cluster. Raises ClusterError."""
-    from shoal.cluster.simulated import lifecycle as simulated_lifecycle
-    from shoal.cluster.simulated import recording
-
     chosen = {
         key: str(getattr(options, key)).lower() for key in ("lease_s", "lan_hairpin", "plugin_timeout_s")
     }
@@ -296,11 +296,6 @@ def _run_in_foreground(cluster: Cluster) -> None:
     """Display the cluster's status until the user presses Ctrl-C, and then stop the cluster."""
     try:
         click.echo("Press Ctrl-C to stop the cluster. It keeps its data.", err=True)
-        from rich.live import Live
-
-        from shoal.cli.commands.status import gather_status, render_status
-        from shoal.cli.rich_console import RichConsole
-
         with Live(
             render_status(gather_status(cluster.name)),
             console=RichConsole(),

@@ -3,8 +3,10 @@
 import contextlib
 from pathlib import Path
 from typing import Any
+lazy import asyncio
 
 import click
+lazy from msgspec.structs import replace
 
 from shoal.cli.exit_codes import report_error
 from shoal.cli.output import (
@@ -14,6 +16,15 @@ from shoal.cli.output import (
     print_json,
     python_interpreter_option,
 )
+lazy from shoal.engines.engine import sim_command_for
+lazy from shoal.engines.python_warning import warn_in_command
+lazy from shoal.node.config import ConfigError
+lazy from shoal.node.errors import NodeError
+lazy from shoal.scenario.faults.chaos import generate_scenario_for_seed
+lazy from shoal.scenario.files.load import ScenarioError, load
+lazy from shoal.web.address import open_live_page_socket
+lazy from shoal.web.server import LivePageServer
+lazy from shoal.web.sources import ClusterPageSource, PageDataSource, SimulationPageSource
 
 
 @click.command()
@@ -44,20 +55,6 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
 
     Anyone with the URL can run docker commands as you, unless the page is read-only.
     """
-    import asyncio
-
-    from msgspec.structs import replace
-
-    from shoal.engines.engine import sim_command_for
-    from shoal.engines.python_warning import warn_in_command
-    from shoal.node.config import ConfigError
-    from shoal.node.errors import NodeError
-    from shoal.scenario.faults.chaos import generate_scenario_for_seed
-    from shoal.scenario.files.load import ScenarioError, load
-    from shoal.web.address import open_live_page_socket
-    from shoal.web.server import LivePageServer
-    from shoal.web.sources import ClusterPageSource, PageDataSource, SimulationPageSource
-
     if file is None:
         if seed is not None or python or options["allow_local"]:
             raise click.UsageError("--seed, --python and --allow-local are for a scenario: name its file")

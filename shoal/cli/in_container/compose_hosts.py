@@ -2,6 +2,7 @@
 
 import os
 from contextlib import suppress
+lazy import asyncio
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cli.in_container.layout import BROKER, HOST_KEYS, STORE_VARIABLE, console_keys
@@ -17,6 +18,7 @@ from shoal.cluster.record import (
     require_running_cluster,
 )
 from shoal.web.address import serve_live_page_on_demand
+lazy from shoal.cluster import remote
 
 PAGE = "page"
 """The file in the cluster's directory that has the address of its live page."""
@@ -43,10 +45,6 @@ def connected_cluster(name: str) -> Cluster | None:
 
 def connect() -> tuple[Cluster, str]:
     """Connect to the hosts, or stay connected. Return them and their page's address. Raises ClusterError."""
-    import asyncio
-
-    from shoal.cluster import remote  # slow to import, and needed only in the console
-
     directory = cluster_directory_path(DEFAULT_CLUSTER)
     page = directory / PAGE
     if not is_connected(DEFAULT_CLUSTER):

@@ -12,6 +12,9 @@ from shoal.node.config import CONTROL_PORT, ConfigError
 from shoal.node.edge.fast_path import process as fast_path
 from shoal.node.edge.sockets.address_discovery import discover_node_address, resolve_auto_settings
 from shoal.node.settings import AUTO
+lazy from shoal.scenario.files.load import ScenarioError
+lazy from shoal.scenario.files.sites_file import load_topology
+lazy from shoal.scenario.schema.topology import settings_for
 
 MANAGERS = ("node-1", "node-2", "node-3")
 """Further hosts are workers, so that removing their containers never costs the quorum."""
@@ -60,10 +63,6 @@ def _site_settings(name: str, file: str) -> dict[str, str]:
     """Return the settings that the file of sites gives this host, if there is one. Raises ClusterError."""
     if not file:
         return {}
-    from shoal.scenario.files.load import ScenarioError  # slow to import
-    from shoal.scenario.files.sites_file import load_topology
-    from shoal.scenario.schema.topology import settings_for
-
     try:
         topology = load_topology(USER_FILES / file)
     except ScenarioError as error:

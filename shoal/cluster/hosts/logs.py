@@ -1,6 +1,8 @@
 """Reads what one node of this machine says about itself: its log and its metrics."""
 
 import base64
+lazy import urllib.error
+lazy import urllib.request
 
 from shoal.cluster.log_files import NodeLogFollower
 from shoal.cluster.record import ClusterError, is_disk_full
@@ -36,9 +38,6 @@ class HostLogs:
 
     def read_metrics(self) -> str:
         """Return the node's metrics in the format of Prometheus. Raises ClusterError."""
-        import urllib.error  # slow to import, and needed only here
-        import urllib.request
-
         config = self._config
         if not config.metrics_port:
             raise ClusterError(f"{config.name} has no metrics: it was started with metrics_port=0")

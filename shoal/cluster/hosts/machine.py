@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+lazy from shoal.node.edge.keeper.disk.requests import check_fuse_device
+
 
 class HostMachine:
     """The files and devices of the machine that runs a host."""
@@ -12,6 +14,4 @@ class HostMachine:
 
     def check_fuse_device(self) -> None:
         """Raise OSError, with advice, if the machine cannot have data folders."""
-        from shoal.node.edge.keeper.disk.requests import check_fuse_device  # slow to import
-
         check_fuse_device()

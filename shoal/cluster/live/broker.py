@@ -13,6 +13,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+lazy from amqtt.adapters import StreamReaderAdapter, StreamWriterAdapter
+lazy from amqtt.broker import Broker
+lazy from amqtt.session import Session
+
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import Cluster
 from shoal.node.edge.sockets import unix_socket
@@ -60,12 +64,6 @@ class BrokerProcess:
 
 async def serve(address: str) -> None:
     """Serve at host:port, or on a socket, until SIGTERM."""
-    from amqtt.adapters import (  # heavy, and only this process needs it
-        StreamReaderAdapter,
-        StreamWriterAdapter,
-    )
-    from amqtt.broker import Broker
-    from amqtt.session import Session
 
     class AnonymousBroker(Broker):  # type: ignore[misc]  # amqtt has no types
         """An amqtt broker without logins. It sends a client retained messages only for its own subscriptions.

@@ -13,6 +13,7 @@ from shoal.machine.cache import cache_folder
 from shoal.node.edge.builtin_images.apt import AptRunner
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.scenario.files.node_settings import INTERNET, has_internet
+lazy from shoal.node.edge.builtin_images.layers import build_folder_once
 
 RETRY_S = 24 * 3600
 """How long a failed download is not repeated. Without a network, an attempt can take a minute."""
@@ -58,10 +59,6 @@ class DownloadableProgram:
 
         Raises Unavailable if the download fails or downloads are disabled.
         """
-        from shoal.node.edge.builtin_images.layers import (
-            build_folder_once,  # slow, and `shoal up` rarely needs it
-        )
-
         try:
             if not (self.unpack_folder.is_dir() or (downloads and has_internet())):
                 self._check_no_recent_failure()

@@ -11,7 +11,6 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -20,10 +19,10 @@ from shoal.cluster.processes import ProcessIdentity, fork, is_process_alive
 from shoal.decoding import prepared
 from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
-
-if TYPE_CHECKING:
-    from shoal.kvstore.store import Store
-    from shoal.node.edge.held_leases import LeaseRevocationInfo
+lazy from shoal.kvstore.etcd import EtcdStore
+lazy from shoal.kvstore.store import Store
+lazy from shoal.node.edge.held_leases import FOLDER, LeaseRevocationInfo, revoke
+lazy from shoal.node.edge.tls.credentials import load_node_credentials
 
 
 class DeadNodeLeaseRevoker:
@@ -44,8 +43,6 @@ class DeadNodeLeaseRevoker:
 
     def start_due_revocations(self) -> None:
         """Fork a child to revoke the leases of each dead or paused node. Call it after every SIGCHLD."""
-        from shoal.node.edge.held_leases import FOLDER  # the supervisor starts etcd before it imports gRPC
-
         for process, child in list(self._children.items()):
             ended, status = os.waitpid(child, os.WNOHANG)
             if ended:
@@ -69,8 +66,6 @@ class DeadNodeLeaseRevoker:
     def _revoke_leases_after_ttl(
         self, process: ProcessIdentity, config: NodeConfig, paths: list[Path]
     ) -> None:
-        from shoal.node.edge.held_leases import LeaseRevocationInfo
-
         signal.set_wakeup_fd(-1)
         self._in_child()
         begun, notes = time.monotonic(), {}
@@ -88,8 +83,6 @@ class DeadNodeLeaseRevoker:
 
 
 async def _revoke_lease(config: NodeConfig, note: LeaseRevocationInfo, path: Path) -> None:
-    from shoal.node.edge.held_leases import revoke
-
     store = open_store_as_node(config, note.store)
     await revoke(store, note.lease, path)
     await store.close()
@@ -97,8 +90,5 @@ async def _revoke_lease(config: NodeConfig, note: LeaseRevocationInfo, path: Pat
 
 def open_store_as_node(config: NodeConfig, endpoints: tuple[str, ...]) -> Store:
     """Return a client of a store, which shows the certificate of a node. Only a forked child may use it."""
-    from shoal.kvstore.etcd import EtcdStore
-    from shoal.node.edge.tls.credentials import load_node_credentials
-
     credentials = load_node_credentials(config, time.time())
     return EtcdStore(endpoints, credentials=lambda: credentials and credentials.grpc_channel_credentials())

@@ -22,7 +22,6 @@ import signal
 import sys
 import time
 from functools import partial
-from typing import TYPE_CHECKING
 
 from shoal.cluster.command import GRACE_S_MAX, Command
 from shoal.cluster.deletion import delete_cluster_directory
@@ -41,9 +40,11 @@ from shoal.cluster.stored_data import has_data
 from shoal.linux.syscalls import pidfd_open
 from shoal.node.config import LanNeighborAddresses
 from shoal.versions.code_digest import code_digest
-
-if TYPE_CHECKING:
-    from shoal.node.edge.process import SupervisorOptions
+lazy from shoal.cluster.authority import create_credentials, sync_credentials
+lazy from shoal.cluster.live.address_move import complete_move
+lazy from shoal.cluster.live.last_run import end_last_run
+lazy from shoal.cluster.wrong_host import WrongHostHintMiddleware
+lazy from shoal.node.edge.process import SupervisorOptions, run
 
 SIGNALS = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 SAVE_AGAIN_S = 1.0
@@ -87,14 +88,10 @@ class LiveClusterSupervisor:
 
     def _start_all_processes(self) -> None:
         """Start the stores and the nodes, on the data that they have. Raises ClusterError, EtcdFailed."""
-        from shoal.cluster.authority import create_credentials, sync_credentials
-
         cluster, is_resuming = self.cluster, has_data(self.cluster.directory)
         if cluster.tls:
             create_credentials(cluster, time.time())
         if cluster.former_blocks:
-            from shoal.cluster.live.address_move import complete_move  # slow to import
-
             sync_credentials(cluster)
             complete_move(cluster, self._close_inherited_descriptors)
         if self.store is not None:
@@ -104,7 +101,6 @@ class LiveClusterSupervisor:
             keep_downloaded_etcd(cluster)
         self.services.swarm_stores.resume()
         import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
-        from shoal.cluster.live.last_run import end_last_run
 
         if cluster.code is None:
             cluster.code = code_digest()  # while etcd starts
@@ -144,9 +140,6 @@ class LiveClusterSupervisor:
         The child signals that it is ready by writing to a pipe. If etcd has a quorum, the child first waits
         until it sees all of ``members`` in the swarm.
         """
-        from shoal.cluster.wrong_host import WrongHostHintMiddleware
-        from shoal.node.edge.process import SupervisorOptions
-
         has_store = self.store is not None and self.store.has_quorum
         awaited = tuple(member.config.name for member in members) if has_store else ()
         wrap_api = partial(WrongHostHintMiddleware, self.cluster.name, entry.config.name)
@@ -179,8 +172,6 @@ class LiveClusterSupervisor:
         self, entry: NodeEntry, supervision: SupervisorOptions, reader: int, ready: int
     ) -> int:
         """Run a node in the freshly forked child process, and return its exit code."""
-        from shoal.node.edge.process import run
-
         os.close(reader)
         for number in SIGNALS:
             signal.signal(number, signal.SIG_DFL)
@@ -305,8 +296,6 @@ class LiveClusterSupervisor:
 
     def _add_agents(self, nodes: int, managers: int) -> None:
         """Grow the cluster to ``nodes`` nodes, and tell the running nodes about their new neighbors."""
-        from shoal.cluster.authority import create_credentials, sync_credentials
-
         cluster, count = self.cluster, len(self.cluster.nodes)
         add_node_entries(cluster, nodes, managers)
         if cluster.tls:

@@ -13,6 +13,7 @@ from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.live.restarts import Starters
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError
+lazy from shoal.cluster.authority import issue_certificates, store_subject, sync_credentials
 
 SWARMS_MAX = 40
 
@@ -59,8 +60,6 @@ class PerSwarmEtcdSupervisor:
             raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
         shutil.rmtree(member.directory, ignore_errors=True)  # a crash may have interrupted its deletion
         if member.certificates is not None:
-            from shoal.cluster.authority import issue_certificates, store_subject, sync_credentials
-
             issue_certificates(self._cluster, [store_subject(member.name, member.address)], time.time())
             sync_credentials(self._cluster)
         process = EtcdProcess(member)

@@ -66,7 +66,7 @@ def main() -> None:
     device = GuestToHostConnection()
     request = device.receive()
     if isinstance(request, Deploy):
-        from shoal.guest.inside.play import play
+        from shoal.guest.inside.play import play  # not lazy: the mounts may hide Shoal's files
 
         _mount_host_folders(request.shared)
         play(device, request)

@@ -59,7 +59,7 @@ def test_every_command_stands_under_one_heading() -> None:
         value
         for module in pkgutil.iter_modules(commands.__path__, f"{commands.__name__}.")
         for value in vars(import_module(module.name)).values()
-        if isinstance(value, click.Command)
+        if isinstance(value, click.Command) and value is not shoal
     ]
     reached = [shoal.get_command(click.Context(shoal), name) for name in listed]
     for command in reached:

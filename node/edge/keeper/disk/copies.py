@@ -8,10 +8,8 @@ import os
 import stat
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from zipfile import ZipFile
+lazy import zipfile
+lazy from zipfile import ZipFile
 
 WANTED, COPIES = "copies-wanted", "copies"
 FILES_MAX, BYTES_MAX, PACKED_BYTES_MAX = 10_000, 512 << 20, 32 << 20
@@ -38,8 +36,6 @@ def is_copy_wanted(node: Path) -> bool:
 
 def copy_volume(volume: Path, name: str) -> None:
     """Copy a volume's directories and regular files below ``name``. The comment says what is missing."""
-    import zipfile  # slow to import
-
     folder = volume.parents[1] / COPIES
     sizes = [file.stat().st_size for file in folder.iterdir()]
     if len(sizes) >= COPIES_MAX:
