@@ -12,9 +12,9 @@ import click
 
 from shoal.cli.output import json_option, print_error
 from shoal.cli.terminal import set_status_line
+from shoal.cluster.processes import ignore_interrupts
 from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
-lazy from shoal.cluster.processes import ignore_interrupts
 lazy from shoal.judge.verdict import Verdict
 lazy from shoal.machine.own_files import write_unless_edited
 lazy from shoal.report.folder import PAGE, format_json
