@@ -31,6 +31,8 @@ def fill(folder: SyncedFolder, watches: Watches) -> int:
     copies = dict(_walk(folder.copy, folder.top))
     if done.returncode:
         _require_complete(folder, originals, copies, done.stderr)
+    for path in sorted(copies.keys() - originals.keys()):  # or it would count as the work of a container
+        folder.copy.remove_all(path)
     for path, real in originals.items():
         # A program may wait at a socket or a pipe, which has no content to protect.
         is_special = not (is_file(real) or is_folder(real) or stat.S_ISLNK(real.mode))
@@ -40,6 +42,7 @@ def fill(folder: SyncedFolder, watches: Watches) -> int:
     folder.watch("")
     for path in _folders_by_importance(originals):
         folder.watch(path, has_room=len(watches) < WATCHES_AT_START)
+    folder.begin()
     return size
 
 

@@ -3,6 +3,7 @@
 Each path is compared with its state on both sides at the last look, so events only say where to look.
 """
 
+import math
 import os
 import posixpath
 import stat
@@ -55,10 +56,10 @@ class SyncedFolder:
         """Her files that somebody has read after containers had changed them in the copy."""
         self.problem = ""
         """Why one of her changes has not reached the copy."""
-        self._began_ns = time.time_ns() - CLOCK_LAG_NS
+        self._began_ns = math.inf
         self._hers: set[str] = set()
-        self._her_edits: dict[str, Entry] = {}
-        """Her old files as she has changed them, by which they are known if she moves them."""
+        self._her_inodes: set[tuple[int, int]] = set()
+        """By these, her old files are known if she changes and moves them."""
         self._made: set[str] = set()
         """The paths that have arrived in her folder."""
         self._own_writes: set[str] = set()
@@ -76,9 +77,15 @@ class SyncedFolder:
         self.seen[path] = (real, copy) if copy else (None, None)
         if not is_folder(real):
             self.belonging.add_her_file(path)
+            self._her_inodes.add(real.inode)
         elif real.owner[0] != self._user:
             self.belonging.add_her_foreign_folder(path)
         self._note_folder(path, copy)
+
+    def begin(self) -> None:
+        """Pass on what she has done while the copy was made. Files that she makes after this are new."""
+        self.sweep()
+        self._began_ns = time.time_ns() - CLOCK_LAG_NS
 
     def watch(self, path: str, *, has_room: bool = True) -> None:
         """Have the kernel report the changes in a folder, or else poll it."""
@@ -97,8 +104,9 @@ class SyncedFolder:
             elif tree in (self.real, self.copy) and path.partition("/")[0] == self.top:
                 masks.setdefault(path, [0, 0])[tree is self.copy] |= mask
         for path, (in_real, in_copy) in masks.items():
-            if in_real & (inotify.DELETE | inotify.MOVED_TO):  # a new file may get its inode
-                self._her_edits.pop(path, None)
+            old_real, _ = self.seen.get(path, (None, None))
+            if old_real and in_real & (inotify.DELETE | inotify.MOVED_TO):  # a new file may get its inode
+                self._her_inodes.discard(old_real.inode)
             if in_copy & inotify.CLOSE_WRITE and path in self._own_writes:
                 self._own_writes.remove(path)
             elif in_copy & inotify.CLOSE_WRITE and path in self._hers:
@@ -198,6 +206,8 @@ class SyncedFolder:
         by_her, by_container = has_changed(old_real, real), has_changed(old_copy, copy)
         if is_same_inode(real, copy):
             by_her = by_container = False
+            if in_real & inotify.MODIFY:  # it has her work in it now, and is never taken back
+                self._made.discard(path)
         elif is_same_inode(old_real, old_copy):
             by_her, by_container = not is_same_inode(old_real, real), not is_same_inode(old_copy, copy)
         elif path in self._hers:  # two writes can leave the same size and time
@@ -281,22 +291,22 @@ class SyncedFolder:
             self.seen[path] = real, self.copy.entry(path)
         except FileNotFoundError, FileExistsError, NotADirectoryError:
             self.seen[path] = old_real, copy  # one side has changed again, so another event comes
-        except PermissionError:
-            self.seen[path] = real, copy  # containers could not read it either
         except OSError as error:
             self.seen[path] = real, copy
-            self.problem = self.problem or f"{self.source.parent / path}: {error.strerror}"
+            with suppress(OSError):  # what the failure has left of it must not reach her as a change
+                self.seen[path] = real, self.copy.entry(path)
+            if not isinstance(error, PermissionError):  # then containers could not read it either
+                self.problem = self.problem or f"{self.source.parent / path}: {error.strerror}"
 
     def _put_into_copy(self, path: str, real: Entry, *, was_same_inode: bool) -> None:
         self._make_parents(path, self.copy, self.real)
         copy = self.copy.entry(path)
         # An old file under a new name is still hers, and so is the journal of her own running server.
         is_old = real.modified_ns < self._began_ns or real.owner[0] != self._user
-        is_old = is_old or path in self._hers or real in self._her_edits.values()
+        is_old = is_old or path in self._hers or real.inode in self._her_inodes
         if self._protects and not is_folder(real) and (is_old or self.belonging.files_named_in(path)):
             self._hers.add(path)
-            if real.modified_ns >= self._began_ns:
-                self._her_edits[path] = real
+            self._her_inodes.add(real.inode)
         if is_folder(real):
             if copy is None:
                 self.copy.make_folder(path, real)
@@ -323,7 +333,7 @@ class SyncedFolder:
                 self._set_changed(path, True)
                 self._replace_report(path, real, copy)
             elif copy is None:
-                self.real.remove(path)
+                self.real.remove_unchanged(path, real)
                 self._forget(path)
             elif real is None and self._must_stay(path):
                 self.held.add(path)
@@ -346,7 +356,7 @@ class SyncedFolder:
     def _deliver(self, path: str, real: Entry | None, copy: Entry, *, was_same_inode: bool) -> None:
         self._make_parents(path, self.real, self.copy)
         if real is not None and is_folder(real) != is_folder(copy):
-            self.real.remove(path)
+            self.real.remove_unchanged(path, real)
             real = None
         if is_folder(copy):
             self.real.make_folder(path, copy)
@@ -355,8 +365,8 @@ class SyncedFolder:
                 self.real.rewrite_from(self.copy, path, copy)
             finally:  # what a full disk has left of it is no change of hers
                 self.seen[path] = self.real.entry(path), copy
-        elif not self.real.link_from(self.copy, path, replaces=real is not None):
-            self.real.copy_from(self.copy, path, copy, replaces=real is not None)
+        elif not self.real.link_from(self.copy, path, replaces=real or False):
+            self.real.copy_from(self.copy, path, copy, replaces=real or False)
         self.seen[path] = self.real.entry(path), copy
         self._hers.discard(path)
         self.held.discard(path)
@@ -387,7 +397,7 @@ class SyncedFolder:
             return
         self._set_changed(path, False)  # or this would count as a stale read
         if REPORT_SIGNS.search(self.real.beginning_of(path, REPORT_SIGN_BYTES)):
-            self.real.copy_from(self.copy, path, copy._replace(owner=real.owner), replaces=True)
+            self.real.copy_from(self.copy, path, copy._replace(owner=real.owner), replaces=real)
             self.seen[path] = self.real.entry(path), copy
             self.belonging.set_written(path, False)
         else:

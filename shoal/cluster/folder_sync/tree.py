@@ -133,6 +133,16 @@ class Tree:
             except IsADirectoryError:
                 os.rmdir(name)
 
+    def remove_unchanged(self, path: str, entry: Entry | None) -> None:
+        """Remove a path, unless somebody has written it since it had the state ``entry``."""
+        self._require_state(path, entry)
+        if entry is not None:
+            self.remove(path)
+
+    def _require_state(self, path: str, entry: Entry | None) -> None:
+        if has_changed(entry, self.entry(path)):
+            raise FileExistsError(errno.EEXIST, "it has changed meanwhile", path)
+
     def remove_all(self, path: str) -> None:
         """Remove a path with all that is in it."""
         if is_folder(entry := self.entry(path)):
@@ -155,7 +165,7 @@ class Tree:
             with self.opened(path) as opened:
                 os.chmod(f"/proc/self/fd/{opened}", stat.S_IMODE(like.mode))
 
-    def link_from(self, source: Tree, path: str, *, replaces: bool) -> bool:
+    def link_from(self, source: Tree, path: str, *, replaces: bool | Entry) -> bool:
         """Give a file of another tree the same path in this one; return False if the disks forbid that."""
         with source._reached(path) as origin, self._creating(path, replaces=replaces) as name:
             try:
@@ -166,7 +176,7 @@ class Tree:
                 return False
         return True
 
-    def copy_from(self, source: Tree, path: str, entry: Entry, *, replaces: bool) -> None:
+    def copy_from(self, source: Tree, path: str, entry: Entry, *, replaces: bool | Entry) -> None:
         """Copy a file or a symlink of another tree to a new inode."""
         if not (stat.S_ISLNK(entry.mode) or is_file(entry)):
             raise OSError(errno.EXDEV, "a socket or a pipe cannot be copied", path)
@@ -193,8 +203,11 @@ class Tree:
             _copy_content(read, written, [(0, entry.size)], entry)
 
     @contextmanager
-    def _creating(self, path: str, *, replaces: bool) -> Iterator[str]:
-        """Yield the name under which to create a file. With ``replaces``, it is then renamed to the path."""
+    def _creating(self, path: str, *, replaces: bool | Entry) -> Iterator[str]:
+        """Yield the name under which to create a file. With ``replaces``, it is then renamed to the path.
+
+        If that is an entry, the path must still have this state, since a copy can take long.
+        """
         with self._reached(path) as name:
             if not replaces:
                 yield name
@@ -202,6 +215,8 @@ class Tree:
             new = f"{posixpath.dirname(name)}/.shoal-{secrets.token_hex(4)}"
             try:
                 yield new
+                if isinstance(replaces, Entry):
+                    self._require_state(path, replaces)
                 if os.path.lexists(new):
                     os.rename(new, name)
             finally:

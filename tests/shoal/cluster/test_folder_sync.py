@@ -283,3 +283,68 @@ def test_a_file_that_she_has_edited_and_then_moved_is_still_hers(run):
     write(copy, {"texts/draft": "by the service"})
     run.sync.finish()
     assert files_of(real) == {"texts/draft": "edited"}
+
+
+def test_a_file_that_she_edits_and_moves_in_one_go_is_still_hers(tmp_path):
+    write(real := tmp_path / "data", {"draft": "old"})
+    sync = server.SyncServer(tmp_path, delivers=True)
+    copy = Path(sync.provide(str(real), [])["copy"])
+    write(real, {"draft": "edited"})
+    (real / "draft").rename(real / "text")
+    sync.catch_up()
+    write(copy, {"text": "by the service"})
+    sync.finish()
+    assert files_of(real) == {"text": "edited"}
+
+
+def test_what_she_does_while_the_copy_is_made_reaches_it(tmp_path, monkeypatch):
+    def copy_while_she_works(*arguments, run=subprocess.run, **options):
+        write(real, {"swap": "1"})
+        done = run(*arguments, **options)
+        write(real, {"edited": "anew", "sub/added": "3"})
+        (real / "swap").unlink()
+        (real / "deleted").unlink()
+        return done
+
+    write(real := tmp_path / "data", {"edited": "1", "deleted": "2"})
+    sync = server.SyncServer(tmp_path, delivers=True)
+    monkeypatch.setattr(subprocess, "run", copy_while_she_works)
+    copy = Path(sync.provide(str(real), [])["copy"])
+    assert files_of(copy) == (hers := {"edited": "anew", "sub/added": "3"})
+    write(copy, {"sub/added": "by the service"})
+    sync.finish()
+    assert files_of(real) == hers
+
+
+def test_what_she_saves_while_a_file_is_delivered_stays(tmp_path, monkeypatch):
+    def copy_while_she_saves(*arguments):
+        monkeypatch.setattr(tree, "_copy_content", copy_content)
+        copy_content(*arguments)
+        write(real, {"export": "her own"})
+
+    (real := tmp_path / "data").mkdir()
+    sync, copy_content = server.SyncServer(tmp_path, delivers=True), tree._copy_content
+    monkeypatch.setattr(tree.Tree, "link_from", lambda *_, **__: False)  # as between two disks
+    write(copy := Path(sync.provide(str(real), [])["copy"]), {"export": "a", "next": "b"})
+    sync.catch_up()
+    (copy / "next").rename(copy / "export")
+    monkeypatch.setattr(tree, "_copy_content", copy_while_she_saves)
+    sync.finish()
+    assert files_of(real) == {"export": "her own"}
+
+
+def test_her_edit_that_finds_no_room_in_the_copy_does_not_come_back_cut_short(tmp_path, monkeypatch):
+    def fill_disk(_read, written, *_):
+        os.ftruncate(written, 1)
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    write(real := tmp_path / "data", {"notes": "old"})
+    sync = server.SyncServer(tmp_path, delivers=False)
+    sync.provide(str(real), [])
+    sync.share()
+    write(real, {"notes": "edited"})
+    with monkeypatch.context() as full_disk:
+        full_disk.setattr(tree, "_copy_content", fill_disk)
+        sync.catch_up()
+    sync.finish()
+    assert files_of(real) == {"notes": "edited"}
