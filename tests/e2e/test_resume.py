@@ -369,5 +369,5 @@ def test_a_replay_reads_the_mounted_files_as_they_were(user, namespaces, mode):
 def test_a_replay_is_refused_if_a_file_that_was_too_large_to_keep_has_changed(user, namespaces):
     user("mkdir m; truncate -s 300M m/big; shoal up -d --simulated --hosts 1; docker volume create work")
     user("docker run --rm -v $PWD/m:/m:ro python python -c pass; shoal stop; mv m/big big")
-    assert "m/big has changed" in user("shoal up -d 2>&1 || true")
+    assert "m/big' has changed" in user("shoal up -d 2>&1 || true")
     assert user("mv big m; shoal up -d >/dev/null 2>&1; docker volume ls -q") == "work"

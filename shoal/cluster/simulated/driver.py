@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.cluster.simulated.exchange import READS, Output, StreamControlSignal, TimeAdvanceUrgency
-from shoal.cluster.simulated.recording import Ask, InitialState, Input, Leave, Mark, Timed
+from shoal.cluster.simulated.recording import Ask, Change, InitialState, Input, Leave, Mark, Send, Timed
 from shoal.cluster.simulated.replay import replay
 
 TICK_S = 0.02
@@ -30,6 +30,17 @@ STRIDE_S = 1.0
 """The step size at full speed. Other clients are served between steps."""
 PAUSE_S = 5.0
 """Real seconds without input after which a client that could send another request counts as waiting."""
+
+
+def _is_command(new_input: Input) -> bool:
+    """Return whether an input can start a program, which must see the user's latest edits."""
+    match new_input:
+        case Ask(method=method):
+            return method not in READS
+        case Send(data=data):
+            return b"\n" in data or b"\r" in data
+        case _:
+            return isinstance(new_input, Mark | Change)
 
 
 class SimulationDriver:
@@ -46,18 +57,18 @@ class SimulationDriver:
         record: Callable[..., None],
         *,
         is_script: bool,
-        contents: Path | None = None,
+        directory: Path | None = None,
     ) -> None:
         """Create the simulation, and restore its state by replaying the recorded ``entries``.
 
         Set ``is_script`` if the client is a script rather than a person: waiting for a program to exit is
         then fast-forwarded. The callback ``record`` is called with each new batch of entries to save; its
-        first call includes the replayed entries. The folder ``contents`` keeps the versions of mounted files.
+        first call includes the replayed entries. ``directory`` keeps the versions of mounted files.
 
         Raises ReplayDiverged, ConfigError, ScenarioError, Failed.
         """
         self._thread = ThreadPoolExecutor(1, "simulation")
-        self.simulation = self._thread.submit(replay, initial, entries, contents).result()
+        self.simulation = self._thread.submit(replay, initial, entries, directory).result()
         self.simulation.mounts.end_replay()
         self.clients: dict[int, Callable[[Output], None]] = {}
         """The output callback of each client."""
@@ -96,9 +107,7 @@ class SimulationDriver:
 
         An input that raises an exception is not recorded.
         """
-        is_command = isinstance(new_input, Mark) or (
-            isinstance(new_input, Ask) and new_input.method not in READS
-        )
+        is_command = _is_command(new_input)
         result = self.call_in_simulation(self.simulation.apply_input, new_input, is_command=is_command)
         self._record_new_entries()
         self._last_input_at = time.monotonic()

@@ -19,6 +19,8 @@ from shoal.cluster.simulated import recording
 from shoal.cluster.supervisor_process import start_supervisor
 from shoal.machine import durable_files
 
+SAVED = "saved"
+"""The folder of a cluster's checkpoints."""
 START = "start"
 """The checkpoint that every cluster saves automatically when it starts."""
 END = "end"
@@ -113,12 +115,12 @@ def checkpoint_path(cluster: Cluster, moment: str) -> Path:
         raise ClusterError(
             f'"{moment}" cannot name a moment: use at most 32 lower-case letters, digits, - and _'
         )
-    return cluster.directory / "saved" / f"{moment}.jsonl"
+    return cluster.directory / SAVED / f"{moment}.jsonl"
 
 
 def checkpoint_names(cluster: Cluster) -> list[str]:
     """Return the names of all checkpoints from `shoal save`, then those of rewinds, oldest first."""
-    paths = (cluster.directory / "saved").glob("*.jsonl")
+    paths = (cluster.directory / SAVED).glob("*.jsonl")
     return [
         path.stem
         for path in sorted(paths, key=lambda path: (is_automatic(path.stem), path.stat().st_mtime_ns))

@@ -1,99 +1,86 @@
 """Records what the mounted paths of a simulated cluster hold, and restores that in the copies of a replay.
 
 The recording names each version of a file by its digest. The contents lie in a folder of the cluster.
+What is too large for that must still be as it was. Otherwise a replay is refused, until the user accepts it.
 """
 
-import hashlib
 import os
+import shlex
 import shutil
 import stat
 import time
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Sequence
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 
-from shoal.cluster.directories import home
+from msgspec.structs import replace
+
 from shoal.cluster.record import ClusterError
+from shoal.cluster.simulated import mounted_paths
+from shoal.cluster.simulated.lifecycle import SAVED, START
+from shoal.cluster.simulated.mounted_paths import digest_of, has_state, is_text, last_change, state_of, walk
 from shoal.cluster.simulated.recording import Files, FileState
 from shoal.machine.room import free_disk_bytes
 
-PATHS_MAX = 20_000
-"""A mount with more paths is not followed."""
 FILE_BYTES_MAX, KEPT_BYTES_MAX = 256 << 20, 1 << 30
 SMALL_BYTES = 1 << 20
 SLOW_LOOK_S = 0.02
 """If a look at all mounts takes longer, most steps of the simulation go without one."""
-TOOL_FOLDERS = (".git", ".venv", "node_modules", "__pycache__")
+CONTENTS, ACCEPTED = "mounted", "accept-changes"
 
-Listing = dict[str, os.stat_result]
-
-
-def list_paths(source: Path) -> Listing | None:
-    """Return the files, folders and symlinks of a mount; None if they are too many."""
-    listing: Listing = {}
-    waiting, own_folder = [str(source)], os.path.realpath(home())
-    while waiting:
-        if len(listing) > PATHS_MAX:
-            return None
-        with suppress(OSError):
-            status = os.lstat(path := waiting.pop())
-            if stat.S_IFMT(status.st_mode) in (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK):
-                listing[path] = status
-            if stat.S_ISDIR(status.st_mode) and path != own_folder:
-                # JSON cannot hold a name that is no UTF-8.
-                names = (name for name in os.listdir(path) if name.isprintable())
-                waiting += [os.path.join(path, name) for name in names if name not in TOOL_FOLDERS]
-    return listing
+type Listing = dict[str, os.stat_result]
+type States = dict[str, FileState | None]
 
 
-def _version(status: os.stat_result | None) -> tuple[int, ...]:
+def _version(status: os.stat_result | None, *, of_copy: bool = False) -> tuple[int, ...]:
+    """Return what tells the versions of a path apart. With ``of_copy``, only what a copy preserves."""
     if status is None:
         return ()
     if stat.S_ISDIR(status.st_mode):
         return (status.st_mode,)
-    return status.st_mode, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+    return status.st_mode, status.st_size, status.st_mtime_ns, 0 if of_copy else status.st_ctime_ns
 
 
-def _digest(path: str | Path) -> str:
-    with open(path, "rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
+def _differences(old: Listing, new: Listing, *, of_copy: bool = False) -> set[str]:
+    return {
+        path
+        for path in old | new
+        if _version(old.get(path), of_copy=of_copy) != _version(new.get(path), of_copy=of_copy)
+    }
 
 
-def has_state(path: Path, state: FileState | None) -> bool:
-    """Return whether a path holds what was recorded."""
-    if state is None or not os.path.lexists(path):
-        return state is None and not os.path.lexists(path)
-    status = path.lstat()
-    if stat.S_IFMT(status.st_mode) != stat.S_IFMT(state.mode):
-        return False
-    if stat.S_ISDIR(state.mode):
-        return True
-    if stat.S_ISLNK(state.mode):
-        return os.readlink(path) == state.content
-    if not state.content:
-        return (status.st_size, status.st_mtime_ns) == (state.size, state.modified_ns)
-    return status.st_size == state.size and os.access(path, os.R_OK) and _digest(path) == state.content
+def _modified_ns(path: Path) -> int:
+    return path.stat().st_mtime_ns if path.exists() else 0
 
 
 class MountHistory:
-    """Follows the mounted paths, and keeps the versions of their files in the folder ``contents``."""
+    """Follows the mounted paths of the cluster in ``directory``, and keeps the versions of their files."""
 
-    def __init__(self, contents: Path) -> None:
-        self._contents = contents
-        self._kept_bytes = sum(path.stat().st_size for path in contents.glob("*"))
+    def __init__(self, directory: Path) -> None:
+        self._directory, self._contents = directory, directory / CONTENTS
+        self._kept_bytes = sum(path.stat().st_size for path in self._contents.glob("*"))
         self._listings: dict[Path, Listing] = {}
-        self._written: dict[Path, set[str]] = {}
+        self._closed: defaultdict[Path, set[str]] = defaultdict(set)
+        """The folders of each mount that are not followed."""
+        self._unrecorded: defaultdict[Path, dict[str, int]] = defaultdict(dict)
+        """Those of them that no entry names yet, with the times of their last changes."""
+        self._written: defaultdict[Path, set[str]] = defaultdict(set)
         """The paths that have changed while programs ran, since the last command."""
+        self._outdated: defaultdict[Path, set[str]] = defaultdict(set)
+        """The paths whose last recorded state is not the one that they have now."""
         self._next_look_at = 0.0
         self._has_looked = False
 
-    def follow(self, source: Path, *, is_first: bool) -> list[Files]:
+    # -- recording ----------------------------------------------------------------------------------
+
+    def follow(self, source: Path) -> Files:
         """Begin to follow a mount, and return the entry with all that it holds."""
-        if (listing := list_paths(source)) is None:
-            return []
-        self._listings[source], self._written[source] = listing, set()
-        states = {path: self._keep(path, status) for path, status in listing.items()}
-        return [Files(str(source), states, is_complete=True, is_first=is_first)]
+        self._listings[source] = listing = self._list(source)
+        smallest_first = sorted(listing, key=lambda path: listing[path].st_size)
+        states = {path: self._keep(path, listing[path]) for path in smallest_first}
+        return Files(str(source), states, self._unrecorded.pop(source, {}), is_first=True)
 
     def look_before_step(self, *, is_command: bool) -> list[Files]:
         """Return the entries for what the user has changed since the last step of the simulation."""
@@ -106,11 +93,8 @@ class MountHistory:
         self._next_look_at = began + 20 * spent_s if spent_s > SLOW_LOOK_S else 0.0
         entries = []
         for source, paths in changed.items():
-            states = {path: self._state_now(source, path) for path in paths}
-            if is_command:
-                states |= self._take_small_written_files(source)
-            if states:
-                entries.append(Files(str(source), states))
+            written = self._take_small_written_files(source) if is_command else {}
+            entries += self._entry_for(source, paths, written)
         return entries
 
     def look_after_step(self) -> None:
@@ -118,10 +102,18 @@ class MountHistory:
         for source in self._listings if self._has_looked else ():
             self._written[source].update(self._changed_paths(source))
 
-    def _take_small_written_files(self, source: Path) -> dict[str, FileState | None]:
+    def _entry_for(self, source: Path, paths: set[str], further: States) -> list[Files]:
+        listing, closed = self._listings[source], self._unrecorded.pop(source, {})
+        states = {path: self._keep(path, listing[path]) if path in listing else None for path in paths}
+        # A replay takes the inside of those folders from her own.
+        inside = tuple(f"{folder}/" for folder in self._closed[source])
+        states = {path: state for path, state in (states | further).items() if not path.startswith(inside)}
+        return [Files(str(source), states, closed)] if states or closed else []
+
+    def _take_small_written_files(self, source: Path) -> States:
         """Return the states of those, since the user may have saved one of them while programs ran."""
-        states: dict[str, FileState | None] = {}
-        for path in self._written[source]:
+        states: States = {}
+        for path in self._written.pop(source, ()):
             status = self._listings[source].get(path)
             if status is None:
                 states[path] = None
@@ -129,64 +121,101 @@ class MountHistory:
                 state = self._keep(path, status)
                 if state.content or stat.S_ISDIR(state.mode):
                     states[path] = state
-        self._written[source].clear()
         return states
 
-    def _changed_paths(self, source: Path) -> list[str]:
-        old, new = self._listings[source], list_paths(source)
-        if new is None:
-            return []
-        self._listings[source] = new
-        return [path for path in old | new if _version(old.get(path)) != _version(new.get(path))]
+    def _changed_paths(self, source: Path) -> set[str]:
+        old, self._listings[source] = self._listings[source], self._list(source)
+        return _differences(old, self._listings[source])
 
-    def _state_now(self, source: Path, path: str) -> FileState | None:
-        status = self._listings[source].get(path)
-        return self._keep(path, status) if status else None
+    def _list(self, source: Path) -> Listing:
+        """Return the paths of a mount that are followed. If they are too many, give up some folders."""
+        closed = self._closed[source]
+        while True:
+            listing = dict(islice(walk(source, closed), mounted_paths.PATHS_MAX + 1))
+            if len(listing) <= mounted_paths.PATHS_MAX and all(map(is_text, [*listing][1:])):
+                return listing
+            for folder in mounted_paths.folders_to_leave_out(str(source), closed):
+                closed.add(folder)
+                self._unrecorded[source][folder], _ = last_change(folder)
 
     def _keep(self, path: str, status: os.stat_result) -> FileState:
-        content = ""
-        with suppress(OSError):  # then a replay needs the file as it is
-            if stat.S_ISLNK(status.st_mode):
-                content = os.readlink(path)
-            elif stat.S_ISREG(status.st_mode) and status.st_size <= FILE_BYTES_MAX:
-                content = self._keep_content(path, status.st_size)
-        return FileState(status.st_mode, status.st_size, status.st_mtime_ns, content)
+        state = state_of(path, status)
+        if stat.S_ISREG(status.st_mode) and status.st_size <= FILE_BYTES_MAX:
+            with suppress(OSError):  # then a replay needs the file as it is
+                return replace(state, content=self._keep_content(path, status.st_size))
+        return state
 
     def _keep_content(self, path: str, size: int) -> str:
         """Return the digest of a file; "" if there is no room for it. Raises OSError."""
-        if (self._contents / (digest := _digest(path))).exists():
+        if (self._contents / (digest := digest_of(path))).exists():
             return digest
         self._contents.mkdir(exist_ok=True)
         if size > min(KEPT_BYTES_MAX - self._kept_bytes, free_disk_bytes(self._contents) // 2):
             return ""
         copy = shutil.copyfile(path, self._contents / "new")
-        digest = _digest(copy)  # the file may have changed meanwhile
+        digest = digest_of(copy)  # the file may have changed meanwhile
         copy.replace(self._contents / digest)
         self._kept_bytes += size
         return digest
 
+    # -- replaying ----------------------------------------------------------------------------------
+
+    def begin_replay(self, source: Path, entries: Sequence[Files]) -> bool:
+        """Return whether a mount has ever differed from today, by its entries. Raises ClusterError."""
+        for entry in entries:
+            self._closed[source].update(entry.unfollowed)
+            for folder, changed_ns in entry.unfollowed.items():
+                self._require_unchanged(folder, changed_ns)
+        self._listings[source] = listing = self._list(source)
+        first, *later = entries
+        states = {path: state for entry in entries for path, state in entry.states.items()}
+        outdated = {path for path, state in states.items() if not has_state(Path(path), state)}
+        self._outdated[source] = outdated
+        return bool(later or outdated or source in self._unrecorded or listing.keys() - first.states.keys())
+
+    def adopt(self, mounted: Path) -> Files:
+        """Follow a mount that the recording lacks, as those of earlier releases do. Raises ClusterError."""
+        source, links = mounted.resolve(), filter(Path.is_symlink, (mounted, *mounted.parents))
+        for path in (*links, source):
+            self._require_unchanged(str(path), _modified_ns(self._directory / SAVED / f"{START}.jsonl"))
+        return self.follow(source)
+
+    def _require_unchanged(self, top: str, since_ns: int) -> None:
+        """Raise ClusterError if a path has changed since a time, and the user has not accepted that."""
+        (changed_ns, path), accepted = last_change(top), self._directory / ACCEPTED
+        if changed_ns > max(since_ns, _modified_ns(accepted)):
+            raise ClusterError(
+                f"the mounted path {path!r} has changed, and Shoal has no copy of what containers have seen "
+                "there. A replay runs their programs again, which could now leave other data. Rewind to a "
+                f'moment before the mount, or accept that with "touch {shlex.quote(str(accepted))}" and try '
+                "again"
+            )
+
     def restore(self, entry: Files, copy: Path) -> None:
         """Give the copy of a mount the recorded files. Raises ClusterError and OSError."""
-        states = {copy / Path(path).relative_to(entry.source): state for path, state in entry.states.items()}
-        if entry.is_complete:
-            states = dict.fromkeys(map(Path, list_paths(copy) or ())) | states
+        source, wanted = Path(entry.source), dict(entry.states)
+        for folder in entry.unfollowed:
+            wanted |= {path: state_of(path, status) for path, status in walk(folder)}
+        states: dict[Path, FileState | None] = {}
+        for complete in [source] if entry.is_first else map(Path, entry.unfollowed):
+            states |= {Path(path): None for path, _ in walk(copy / complete.relative_to(source))}
+        states |= {copy / Path(path).relative_to(source): state for path, state in wanted.items()}
         for path, state in sorted(states.items()):
             # A symlink of a program must not lead a write out of the copy.
-            if path.parent.resolve() != path.parent or has_state(path, state):
+            if has_state(path, state) or path.parent.resolve() != path.parent:
                 continue
             if state is not None:
-                self._write(path, state, Path(entry.source) / path.relative_to(copy))
+                self._write(path, state, source / path.relative_to(copy))
             elif path != copy:
                 _remove(path)
 
     def _write(self, path: Path, state: FileState, original: Path) -> None:
         kept = self._contents / state.content
-        if stat.S_ISREG(state.mode) and not (kept.is_file() and _digest(kept) == state.content):
+        if stat.S_ISREG(state.mode) and not (kept.is_file() and digest_of(kept) == state.content):
             if not has_state(original, state):
-                raise ClusterError(
-                    f"the mounted file {original} has changed, and Shoal has no copy of what its containers "
-                    "have seen. Put it back with its time of modification, or rewind to an earlier moment"
-                )
+                self._require_unchanged(str(original), 0)
+            if not original.is_file():
+                return
             kept = original
         is_in_place = stat.S_ISREG(state.mode) and path.is_file() and not path.is_symlink()
         if not (is_in_place and os.access(path, os.W_OK)):  # programs may have it open or mounted
@@ -202,19 +231,27 @@ class MountHistory:
             path.chmod(stat.S_IMODE(state.mode))
             os.utime(path, ns=(state.modified_ns, state.modified_ns))
 
+    def require_no_edits(self) -> None:
+        """Raise ClusterError if a mount has changed during the replay, whose programs may have seen that."""
+        for source in self._listings:
+            if paths := self._changed_paths(source):
+                raise ClusterError(
+                    f"the mounted path {min(paths)} has changed during the replay: try again when nothing "
+                    "writes there"
+                )
+
+    def end_replay(self, source: Path, copy: Path | None) -> list[Files]:
+        """Return the entries that turn what a replay has left in the copy of a mount into today's files."""
+        paths = self._outdated.pop(source, set())
+        if copy is not None:
+            closed = {str(copy / Path(folder).relative_to(source)) for folder in self._closed[source]}
+            left = {str(source / Path(path).relative_to(copy)): status for path, status in walk(copy, closed)}
+            paths |= set(filter(is_text, _differences(left, self._listings[source], of_copy=True)))
+        return self._entry_for(source, paths, {})
+
 
 def _remove(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
         shutil.rmtree(path)
     else:
         path.unlink(missing_ok=True)
-
-
-def is_unchanged(entries: Iterable[Files]) -> bool:
-    """Return whether the user's paths hold what each of some entries has recorded."""
-    for entry in entries:
-        if entry.is_complete and (list_paths(Path(entry.source)) or {}).keys() != entry.states.keys():
-            return False
-        if not all(has_state(Path(path), state) for path, state in entry.states.items()):
-            return False
-    return True

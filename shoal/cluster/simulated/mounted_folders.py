@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoal.cluster.folder_sync.client import FolderSync, SyncFailed
 from shoal.cluster.record import ClusterError
-from shoal.cluster.simulated.mount_history import MountHistory, is_unchanged
+from shoal.cluster.simulated.mount_history import MountHistory
 from shoal.cluster.simulated.recording import Files
 from shoal.node.errors import Failed
 from shoal.node.model.mount import MountPoint
@@ -20,11 +20,11 @@ from shoal.simulator.kernel.private_files import is_program_folder
 
 
 class ReplayedMounts:
-    """The bind mounts of one simulation. With the folder ``contents``, ``record`` learns what they hold."""
+    """The bind mounts of one simulation. With a cluster's ``directory``, ``record`` learns what they hold."""
 
-    def __init__(self, contents: Path | None, record: Callable[[Iterable[Files]], None]) -> None:
+    def __init__(self, directory: Path | None, record: Callable[[Iterable[Files]], None]) -> None:
         self._sync = FolderSync(delivers=False, as_containers=False)
-        self._history, self._record = MountHistory(contents) if contents else None, record
+        self._history, self._record = MountHistory(directory) if directory else None, record
         self._copies: dict[Path, Path] = {}
         self._is_replaying = False
         self._mounted: set[Path] = set()
@@ -34,11 +34,12 @@ class ReplayedMounts:
         self._problem = ""
 
     def begin_replay(self, recorded: Sequence[Files]) -> None:
-        """Give copies to the containers that start from now on."""
+        """Give copies to the containers that start from now on. Raises ClusterError."""
         self._is_replaying = True
         self._first = {Path(entry.source): entry for entry in recorded if entry.is_first}
         for source in {entry.source for entry in recorded}:
-            if not is_unchanged(entry for entry in recorded if entry.source == source):
+            entries = [entry for entry in recorded if entry.source == source]
+            if self._history and self._history.begin_replay(Path(source), entries):
                 self._changed.add(Path(source))
 
     def source_of(self, mount: MountPoint) -> str:
@@ -49,8 +50,13 @@ class ReplayedMounts:
             self._mounted.add(source)
         if not self._is_replaying:
             if is_first and self._history:
-                self._record(self._history.follow(source, is_first=True))
+                self._record([self._history.follow(source)])
             return mount.source
+        if is_first and self._history and source not in self._first:
+            try:
+                self._record([self._history.adopt(Path(mount.source))])
+            except ClusterError as error:
+                self._problem = str(error)
         if source in self._changed or (not mount.read_only and source.exists()):
             self._copy(source)
         elif is_program_folder(mount.destination, mount.read_only):
@@ -90,19 +96,21 @@ class ReplayedMounts:
             except OSError as error:
                 self._problem = f"a replay cannot restore its copy of {source}: {error}"
 
-    def require_recorded_files(self) -> None:
+    def require_recorded_files(self, *, is_over: bool = False) -> None:
         """Raise ClusterError if the programs of the replay see other files than they have seen."""
         if self._problem:
             raise ClusterError(self._problem)
+        if is_over and self._history:
+            self._history.require_no_edits()
 
     def end_replay(self) -> None:
         """Discard what the replay has changed, and give later containers the real paths."""
         self._is_replaying = False
-        with suppress(SyncFailed):  # then nothing more reaches her files
-            self._sync.share()
         if self._history:
             for source in sorted(self._mounted):
-                self._record(self._history.follow(source, is_first=False))
+                self._record(self._history.end_replay(source, path_in_copies(source, self._copies)))
+        with suppress(SyncFailed):  # then nothing more reaches her files
+            self._sync.share()
 
     def before_step(self, *, is_command: bool) -> None:
         """Record what the user has changed in the mounts, and let the programs see it."""

@@ -140,10 +140,10 @@ class Files(msgspec.Struct, frozen=True, tag=True):
 
     source: str
     states: Mapping[str, FileState | None]
-    is_complete: bool = False
-    """Whether it holds no other paths."""
+    unfollowed: Mapping[str, int] = {}
+    """The folders whose inside is not recorded from now on, with the Unix nanosecond of their last change."""
     is_first: bool = False
-    """Whether it applies when a container first mounts the path, which happens between two entries."""
+    """Whether it has all paths, and applies when a container first mounts them, between two entries."""
 
 
 Input = Ask | Send | Read | Leave | Change | Inject | Heal | Mark

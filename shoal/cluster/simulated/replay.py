@@ -49,18 +49,18 @@ class _RefusedRequestSucceeded(ReplayDiverged):
     """
 
 
-def replay(initial: InitialState, entries: Sequence[Timed], contents: Path | None = None) -> Simulation:
+def replay(initial: InitialState, entries: Sequence[Timed], directory: Path | None = None) -> Simulation:
     """Replay a recording, and return the simulation. Raises ReplayDiverged, and Simulation's errors.
 
     Its programs change none of the user's files until `mounts.end_replay` is called. They see the mounted
-    files as they were, from the folder ``contents``. Raises ClusterError if one is lacking.
+    files as they were, from the cluster's ``directory``. Raises ClusterError if one is lacking.
     """
     with contextlib.suppress(ReplayDiverged):
-        return _ReplayAttempt(initial, entries, None, contents).run()
+        return _ReplayAttempt(initial, entries, None, directory).run()
     left_out: set[int] = set()
     while True:
         try:
-            return _ReplayAttempt(initial, entries, left_out, contents).run()
+            return _ReplayAttempt(initial, entries, left_out, directory).run()
         except _RefusedRequestSucceeded as error:
             left_out.update(error.args)
 
@@ -78,14 +78,14 @@ class _ReplayAttempt:
         initial: InitialState,
         entries: Sequence[Timed],
         left_out: set[int] | None,
-        contents: Path | None,
+        directory: Path | None,
     ) -> None:
         self._entries, self._is_exact, self._left_out = entries, left_out is None, left_out or set()
         recorded: Values = {}
         if not self._is_exact:
             choices = (entry.values for _, entry in entries if isinstance(entry, Chosen))
             recorded = {key: value for values in choices for key, value in values.items()}
-        self._simulation = Simulation(initial, recorded, contents)
+        self._simulation = Simulation(initial, recorded, directory)
         self._statuses = {entry.client: entry.status for _, entry in entries if isinstance(entry, Answered)}
         self._was_refused = False
         """Whether the last input is a request that was refused when it was recorded."""
@@ -123,7 +123,7 @@ class _ReplayAttempt:
                         self._check_allocations_match_recording(entry)
                     case _:
                         self._apply_input(entry, f"line {line}")
-            simulation.mounts.require_recorded_files()
+            simulation.mounts.require_recorded_files(is_over=True)
             failing.pop_all()
         simulation.outputs.clear()
         simulation.choices.is_replaying = False

@@ -74,12 +74,12 @@ class Simulation:
     """
 
     def __init__(
-        self, initial: recording.InitialState, recorded: Values | None = None, contents: Path | None = None
+        self, initial: recording.InitialState, recorded: Values | None = None, directory: Path | None = None
     ) -> None:
         """Create the simulated cluster. Raises ConfigError, ScenarioError, Failed.
 
         For a replay, ``recorded`` holds the ids, addresses and ports that the nodes must reuse. The
-        folder ``contents`` keeps the versions of mounted files.
+        cluster's ``directory`` keeps the versions of mounted files.
         """
         self.outputs: list[tuple[int, Output]] = []
         self.entries: list[recording.Timed] = []
@@ -89,7 +89,7 @@ class Simulation:
         """Maps each client number to its open exchange, the task that serves it, and its virtual start time.
         """
         self.last_client = 0
-        self.mounts = ReplayedMounts(contents, self.record_files)
+        self.mounts = ReplayedMounts(directory, self.record_files)
         self.on_warning: Callable[[str], None] = lambda text: None
         """Called with each warning about a published port."""
         self._loop = PausableVirtualTimeLoop()

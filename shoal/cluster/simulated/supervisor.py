@@ -4,6 +4,8 @@ Its files are those of a live cluster (shoal/cluster/record.py), and these:
 
     recording.jsonl     all inputs so far, and their results
     saved/NAME.jsonl    the inputs up to `shoal save NAME`
+    mounted/            the versions of mounted files
+    accept-changes      by touching it, the user lets replays take what is not kept there as it is now
     node-1/engine.sock  in place of docker.sock
     node-1/rpc.sock     the node's gRPC services
 """
@@ -87,8 +89,9 @@ class SimulatedClusterSupervisor:
         OSError.
         """
         initial, entries = recording.read(path)
-        contents = self._cluster.directory / "mounted"
-        driver = SimulationDriver(initial, entries, self._record, is_script=False, contents=contents)
+        driver = SimulationDriver(
+            initial, entries, self._record, is_script=False, directory=self._cluster.directory
+        )
         if is_rewind:  # only now, so that the cluster goes on if the replay fails
             await self._stop_simulation()
         self._driver = driver
