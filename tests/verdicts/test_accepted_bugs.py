@@ -12,7 +12,7 @@ from shoal.scenario.results.failure_ids import broad_id, failure_id
 from shoal.scenario.schema.model import KillStep
 from shoal.search.failures import bug_signature
 from tests.tools.known_truth.histories.front_ends import judged
-from tests.tools.known_truth.histories.properties import drawn, trials
+from tests.tools.known_truth.histories.properties import drawn, ids_of_doubts, trials
 from tests.tools.known_truth.histories.store import BUGS, Call
 
 FUNCTIONS = {"w": "write", "r": "read", "a": "add", "p": "append", "e": "enqueue", "d": "dequeue"}
@@ -40,12 +40,14 @@ def ids_of(result):
     return [*map(failure_id, result.verdict.findings)]
 
 
-def outcome(model, known, calls, front_end="workload"):
+def outcome(model, known, calls, front_end="workload", *, accepts_doubts=False):
     """Accept the bug of one history in another. Return the places of the failures, or else the verdict."""
     known, calls = (history(each) if isinstance(each, str) else each for each in (known, calls))
     accepted = ids_of(judged(front_end, model, known))
     assert accepted
     result = judged(front_end, model, calls, accepted)
+    if accepts_doubts:
+        result = judged(front_end, model, calls, [*accepted, *ids_of_doubts(result)])
     return " ".join(identity.partition("@")[2] for identity in ids_of(result)) or result.verdict.word
 
 
@@ -55,7 +57,6 @@ STALE = "w1 w2 r1 r2 R2"
 @pytest.mark.parametrize(
     ("model", "known", "calls", "expected"),
     [
-        ("register", STALE, "w1 w2 r1 w3 r3 R3", "passed"),
         ("register", STALE, "w1 r w2 r1 w3 r2 w4 r3 r4 R4", "passed"),
         ("register", STALE, "w1 w2 r1 r2 w3 r3 r2 r2 w4 R4", "rolled-back"),
         ("register", STALE, "w1 w2 r1 w3 r1 w4 r1 R1", "ignored"),
@@ -86,9 +87,7 @@ def test_workload(model, known, calls, expected):
     [
         ("register", "w1 w2 r1 r2", "w1 w2 w1 w2 r2 r1 r2", "passed"),
         ("register", "w1 w2 r1 r2", "w1 w2 w1 w2 r2 r1 r1 r1", "rolled-back"),
-        ("set", "a1 a2 r[1] r[1,2]", "a1 a2 r[1] r[1,2] a3 r[1,2]", "passed"),
         ("set", "a1 a2 r[1] r[1,2]", "a1 a2 r[1] r[1,2] r7", "other"),
-        ("counter", "a1 a1 r1 r2", "a1 a1 r1 r2 a1 r2", "passed"),
         ("register", "w1 r7 r1", "w1 rTrue r1", "other"),
         ("counter", "a1 a1 r1 r2", "a1 a1 r1 r2 a1 r2 r2 r2", "some"),
         ("counter", "a.5 a.5 r.5 r1", "a.5 a.5 r.5 r1 r0 r0 r0", "undecided"),
@@ -96,6 +95,27 @@ def test_workload(model, known, calls, expected):
 )
 def test_printed_history(model, known, calls, expected):
     assert outcome(model, known, calls, "printed") == expected
+
+
+@pytest.mark.parametrize(
+    ("front_end", "model", "known", "calls"),
+    [
+        ("workload", "register", STALE, "w1 w2 r1 w3 r3 R3"),
+        ("workload", "register", STALE, "w1 w2 r1 r2 w3 r3 r2 w4 R4"),
+        ("printed", "set", "a1 a2 r[1] r[1,2]", "a1 a2 r[1] r[1,2] a3 r[1,2]"),
+        ("printed", "counter", "a1 a1 r1 r2", "a1 a1 r1 r2 a1 r2"),
+    ],
+)
+def test_accepted_stale_reads_hide_no_short_rollback(front_end, model, known, calls):
+    assert outcome(model, known, calls, front_end) == "undecided"
+    assert outcome(model, known, calls, front_end, accepts_doubts=True) == "passed"
+
+
+def test_accepted_doubt_hides_no_proven_rollback():
+    calls = "w1 w2 r1 w3 w4 r4 r3 r3 w5 R5"
+    (stale,) = ids_of(judged("workload", "register", history(STALE)))
+    result = judged("workload", "register", history(calls), [stale, stale.replace("older", "or-lost")])
+    assert [identity.partition("@")[2] for identity in ids_of(result)] == ["rolled-back"]
 
 
 def lagging(model, seed):
@@ -117,7 +137,9 @@ def lagging(model, seed):
 
 @pytest.mark.parametrize("model", ["register", "counter", "set"])
 def test_lagging_replica_is_one_bug_in_every_seed(model):
-    assert {outcome(model, lagging(model, 0), lagging(model, seed)) for seed in range(1, 4)} == {"passed"}
+    known, accepts_doubts = lagging(model, 0), model == "register"  # only there do writes erase the evidence
+    for seed in range(1, 4):
+        assert outcome(model, known, lagging(model, seed), accepts_doubts=accepts_doubts) == "passed"
 
 
 def test_broad_id_accepts_the_bugs_that_share_it_and_lists_each():

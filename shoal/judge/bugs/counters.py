@@ -92,7 +92,10 @@ def _split_into_periods(
         if now.fits(reading):
             before = next((last.read for last in reversed(now.readings) if last.read.end < read.begin), read)
             if only_rises and read.result < before.result and read.phase != "final":
-                wrong.append(wrong_answers([terms.STALE, terms.SOME_LOST, terms.ROLLED_BACK], read))
+                # An exact sum at the end would show a loss. Unknown additions can make up for one.
+                is_followed = reading is not readings[-1] and readings[-1].low == readings[-1].high
+                losses = () if is_followed else (terms.SOME_LOST, terms.ROLLED_BACK)
+                wrong.append(wrong_answers([terms.STALE, *losses], read))
                 continue
             now.low, now.high = max(now.low, reading.low), min(now.high, reading.high)
             now.readings.append(reading)

@@ -56,7 +56,8 @@ def take_out_finding(model: str, finding: Finding, history: Operations) -> Detec
     else:
         # The detectors look at one read at a time, and miss reads that only contradict each other.
         if finding.kind in ("stale value", "contradiction", "lost write"):
-            names = [terms.STALE, terms.SOME_LOST]
+            # The detector of a set has already followed each value to the end of the history.
+            names = [terms.STALE] if model == "set" else [terms.STALE, terms.SOME_LOST]
         history = terms.without_answers(history, blamed)
     return [Occurrence(tuple(names), finding.operations, finding.sentence, finding.at)], history
 

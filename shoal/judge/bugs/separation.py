@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from shoal.judge.bugs import counters, lists, queues, registers, remaining, values
-from shoal.judge.bugs.terms import Detector, Evidence, Occurrence
+from shoal.judge.bugs.terms import SOME_LOST, STALE_OR_LOST, Detector, Evidence, Occurrence
 from shoal.judge.by_model.missing import confirmed_writes
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, ModelVerdict, Operations
@@ -139,7 +139,10 @@ def _occurrence_of(finding: Finding, found: Sequence[Occurrence]) -> Occurrence 
 
 def _likeliest_first(occurrence: Occurrence, certain: set[BugName]) -> tuple[BugName, ...]:
     """Sort an occurrence's names: a bug that has certainly shown elsewhere is the likeliest."""
-    return tuple(sorted(occurrence.names, key=lambda name: name not in certain))
+    names = sorted(occurrence.names, key=lambda name: name not in certain)
+    if {STALE_OR_LOST.kind, SOME_LOST.kind} <= {name.kind for name in names}:
+        names.append(STALE_OR_LOST)
+    return tuple(names)
 
 
 def _examples(found: Sequence[Occurrence], shown: Sequence[Occurrence | None]) -> Iterator[Occurrence]:

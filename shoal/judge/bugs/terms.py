@@ -15,6 +15,8 @@ from shoal.judge.verdict import BugName
 # The names are part of the ids that users have stored, so they must not change.
 STALE = BugName("stale value", "older")
 STALE_EMPTY = BugName("stale value", "empty")
+STALE_OR_LOST = BugName("stale value", "or-lost")
+"""The further name of each answer that fits both a stale read and a loss."""
 SOME_LOST = BugName("lost write", "some")
 ROLLED_BACK = BugName("lost write", "rolled-back")
 IGNORED = BugName("lost write", "ignored")

@@ -4,14 +4,15 @@ Most accepted failures waive their check. But one that leaves the system down ha
 the data, so that run is undecided. search/detours.py then plays the seed again without the guilty fault.
 """
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from msgspec import structs
 
+from shoal.judge.bugs.terms import SOME_LOST, STALE_OR_LOST
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.causes import harm_of
-from shoal.scenario.results.failure_ids import accepting_id, failure_id
+from shoal.scenario.results.failure_ids import accepting_id, failure_id, id_under_name
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import SET_UP, AcceptedFailure, Result
 
@@ -55,7 +56,7 @@ def _with_each_bug_once(outcome: CheckOutcome, ids: Collection[str]) -> CheckOut
     """Keep one finding of each bug in a history. Only now are the ids known, as they depend on the faults."""
     first: dict[object, Finding] = {}
     for number, finding in enumerate(outcome.verdict.findings):
-        bug = failure_id(finding), accepting_id(finding, ids)
+        bug = failure_id(finding), accepting_id(finding, ids), _id_for_doubt(finding, ids)
         first.setdefault(bug if finding.judged_as else number, finding)
     return structs.replace(outcome, verdict=replace(outcome.verdict, findings=tuple(first.values())))
 
@@ -74,11 +75,32 @@ def _without_accepted(outcome: CheckOutcome, ids: Collection[str], outage: Findi
     waived = [finding for finding in verdict.findings if accepting_id(finding, ids)]
     others = tuple(finding for finding in verdict.findings if not accepting_id(finding, ids))
     doubts = tuple(doubt for finding in waived for doubt in finding.doubts)
+    doubts += tuple(_doubts_about_loss(waived, ids))
     verdict = replace(verdict, findings=others) + Verdict(undecided=doubts)
     if waived and verdict.word == "passed":
         waiver = f"--accept {accepting_id(waived[0], ids)}"
         return Claim(outcome.check, outcome.subject).waived(waiver, _first_line(waived[0]))
     return outcome.with_verdict(verdict)
+
+
+def _id_for_doubt(finding: Finding, ids: Collection[str]) -> str:
+    """Return the id that is still needed for an accepted stale read that fits a lost write too; else ""."""
+    either = [id_under_name(finding, name) for name in finding.names if name.place == STALE_OR_LOST.place]
+    if not either or not accepting_id(finding, ids):
+        return ""
+    losses = [id_under_name(finding, name) for name in finding.names if name.kind == SOME_LOST.kind]
+    covering = {*either, *losses, *(loss.partition("@")[0] for loss in losses)}
+    return either[0] if covering.isdisjoint(ids) else ""
+
+
+def _doubts_about_loss(findings: Iterable[Finding], ids: Collection[str]) -> Iterator[str]:
+    for finding in findings:
+        if needed := _id_for_doubt(finding, ids):
+            yield (
+                f"{_first_line(finding)}. That can be an accepted stale read or a lost write, because no "
+                "later read shows the newer data. A workload with `model: set` tells them apart. "
+                f"To go on without knowing, add --accept {needed}"
+            )
 
 
 def _first_line(finding: Finding) -> str:

@@ -82,7 +82,7 @@ def failure_id(finding: Finding) -> str:
     """Return the exact id of a finding."""
     if finding.given_id:
         return finding.given_id
-    return _id_of(finding, finding.names[0]) if finding.names else broad_id(finding)
+    return id_under_name(finding, finding.names[0]) if finding.names else broad_id(finding)
 
 
 def broad_id(finding: Finding) -> str:
@@ -97,12 +97,13 @@ def broad_id(finding: Finding) -> str:
 
 def accepting_id(finding: Finding, ids: Collection[str]) -> str | None:
     """Return the one of the accepted ``ids`` that covers a finding, if any."""
-    covering = [_id_of(finding, name) for name in finding.names]
+    covering = [id_under_name(finding, name) for name in finding.names]
     covering.append(failure_id(finding).partition("@")[0])
     return next((identity for identity in covering if identity in ids), None)
 
 
-def _id_of(finding: Finding, name: BugName) -> str:
+def id_under_name(finding: Finding, name: BugName) -> str:
+    """Return the id that a finding has under one of its names."""
     if name.kind:
         finding = replace(finding, judged_as=name.kind, cause=name.cause, symptom=name.symptom)
     return f"{broad_id(finding)}@{_slug(name.place)}" if name.place else broad_id(finding)

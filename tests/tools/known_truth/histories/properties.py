@@ -1,6 +1,7 @@
 """Draws a pair of bugs from a seed, accepts the first, and checks what passes."""
 
 import random
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -64,6 +65,11 @@ def drawn(seed: int) -> Case:
     return Case(seed, model, front_end, keys, clients, known, other, is_other_first)
 
 
+def ids_of_doubts(result: Result) -> list[str]:
+    """Return the ids that an undecided run offers for answers that fit both a stale read and a loss."""
+    return re.findall(r"--accept (\S+@or-lost)", " ".join(result.verdict.undecided))
+
+
 def trials(case: Case) -> Iterator[Trial]:
     """Yield the histories of a case, each judged with the ids that the known bug has got in another one."""
     known, other = case.known, case.other
@@ -72,7 +78,10 @@ def trials(case: Case) -> Iterator[Trial]:
     ids = [*map(failure_id, first.verdict.findings)]
     yield Trial("the bug, not accepted", False, first)
     yield Trial("the right twin", True, case.judge([], "first", ids))
-    yield Trial("the accepted bug", True, case.judge([known], "again", ids))
+    again = case.judge([known], "again", ids)
+    if doubts := ids_of_doubts(again):
+        again = case.judge([known], "again", [*ids, *doubts])
+    yield Trial("the accepted bug", True, again)
     if (known.name, other.name) in SAME_ANSWERS and case.model.endswith("register"):
         other = replace(other, then="read")
     yield Trial("another bug", False, case.judge([other], "other", ids))
