@@ -74,10 +74,10 @@ def test_a_row_shows_its_ratio_interval_and_values():
     assert Row("rate", "Hz", least=2).cells(measured) == shown
 
 
-def test_the_names_and_options_of_earlier_releases_work(monkeypatch):
-    monkeypatch.setattr("sys.argv", ["bench", "--brief", "datapath", *bench.ALIASES])
+def test_long_names_the_benchmarks_that_take_hours(monkeypatch):
+    monkeypatch.setattr("sys.argv", ["bench", "--brief", "frames", "long", "frames"])
     chosen = bench.arguments()
-    assert (chosen.rounds, chosen.only[:2], chosen.only.count("frames")) == (1, ["frames", "up"], 1)
+    assert (chosen.rounds, chosen.only) == (1, ["frames", *bench.LONG])
 
 
 def test_the_order_of_the_ways_alternates():

@@ -1,7 +1,8 @@
 """`make maelstrom DEMOS=FOLDER`: the demo programs of Maelstrom itself, each for its workload.
 
 FOLDER is a checkout of https://github.com/jepsen-io/maelstrom. Programs of languages that are not installed
-are left out, and the table says why. Programs in Java must be built first, as their pages say.
+are left out, and the table says why. This tool builds nothing: first build the programs in Go and Java,
+as their pages say.
 """
 
 import shutil
@@ -38,7 +39,7 @@ DEMOS: tuple[tuple[str, str, str], ...] = (
     ("ruby/lin_kv_proxy.rb", "lin-kv", ""),
     ("ruby/raft.rb", "lin-kv", "partition"),
     ("ruby/datomic_list_append.rb", "txn-list-append", ""),
-    ("go/cmd/maelstrom-echo/main.go", "echo", ""),
+    ("go/cmd/maelstrom-echo/maelstrom-echo", "echo", ""),
     ("java/server", "echo", ""),
     ("java/broadcast", "broadcast", ""),
     ("java/g-set", "g-set", ""),

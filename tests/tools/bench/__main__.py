@@ -23,22 +23,6 @@ DOCUMENT = versions.CHECKOUT.root / "docs/reference/benchmarks.md"
 BENCHMARKS = {benchmark.name: benchmark for section in SECTIONS for benchmark in section.benchmarks}
 DEFAULT = [name for name, benchmark in BENCHMARKS.items() if benchmark.is_default]
 LONG = tuple(name for name in BENCHMARKS if name not in DEFAULT)
-ALIASES = {
-    "cluster": ("up",),
-    "datapath": ("frames",),
-    "direct": ("overhead", "tcp"),
-    "disks": ("fsync-always", "fsync-no"),
-    "judge": ("judge-etcd", "judge-kv", "judge-every-key"),
-    "long": LONG,
-    "paths": ("tcp", "shell-ports", "ports", "ipv6", "overhead"),
-    "ping": ("overhead",),
-    "run": ("containers",),
-    "services": ("requests", "ports", "update"),
-    "sim": ("scenarios", "hosts", "virtual-time"),
-    "try": ("try-repaired",),
-    "workload": ("redis-workload", "psql-workload"),
-}
-"""Names of several benchmarks, and names of earlier releases, with the benchmarks that have their rows."""
 STYLES = {MISSED: "red", NOT_MEASURED: "red", UNCLEAR: "yellow"}
 
 
@@ -101,7 +85,9 @@ def arguments() -> argparse.Namespace:
     chosen = parser.parse_args()
     if chosen.resume and not RESULTS.exists():
         parser.error(f"there is no run to resume in {RESULTS}: leave out --resume")
-    chosen.only = list(dict.fromkeys(new for name in chosen.only for new in ALIASES.get(name, (name,))))
+    chosen.only = list(
+        dict.fromkeys(new for name in chosen.only for new in (LONG if name == "long" else (name,)))
+    )
     if unknown := [name for name in chosen.only if name not in BENCHMARKS]:
         parser.error(f"there is no benchmark {unknown[0]}: choose from {', '.join(BENCHMARKS)}")
     if chosen.rounds is not None and not 1 <= chosen.rounds <= ROUNDS_MAX:

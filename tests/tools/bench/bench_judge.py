@@ -3,7 +3,6 @@
 import itertools
 import os
 import re
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -12,9 +11,10 @@ from pathlib import Path
 from shoal.judge import IMPOSSIBLE, CasRegister, History, Model, linearizable
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
-from tests.tools.bench.networks import require
 from tests.tools.bench.versions import run
 
+BUILT = "porcupine.test"
+"""The program that `go test -c` leaves in the checkout."""
 Cases = dict[str, tuple[Path, bool]]
 """By Porcupine's test: the history, and whether that test expects it to be linearizable."""
 
@@ -77,18 +77,17 @@ def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases, *, earlie
 def against_porcupine(
     read: Callable[[str], tuple[History, Model]], *kind: str | int, earliest: bool = False
 ) -> Iterator[Ways]:
-    """Build Porcupine's tests outside its checkout. ``kind`` are the arguments of cases()."""
+    """Time both checkers on the same histories. ``kind`` are the arguments of cases()."""
     checkout = Path(os.environ.get("PORCUPINE", "")).expanduser().resolve()
     assert (checkout / "porcupine_test.go").is_file(), "name a checkout of Porcupine: PORCUPINE=FOLDER"
-    require("go")
+    built = checkout / BUILT
+    assert built.is_file(), f"build Porcupine's tests first: run `go test -c` in {checkout}"
     chosen = cases(checkout, *kind)
-    with tempfile.TemporaryDirectory() as folder:
-        run("go", "test", "-c", "-o", f"{folder}/porcupine", cwd=checkout)
-        theirs = partial(run, f"{folder}/porcupine", "-test.run", f"^({'|'.join(chosen)})$", cwd=checkout)
-        yield {
-            "shoal": partial(cpu.spent_s, partial(judge, read, chosen, earliest=earliest)),
-            "porcupine": partial(cpu.spent_s, theirs),
-        }
+    theirs = partial(run, built, "-test.run", f"^({'|'.join(chosen)})$", cwd=checkout)
+    yield {
+        "shoal": partial(cpu.spent_s, partial(judge, read, chosen, earliest=earliest)),
+        "porcupine": partial(cpu.spent_s, theirs),
+    }
 
 
 _ETCD = read_etcd, r"checkJepsen\(t, (\d+), (\w+)\)", "jepsen/etcd_{:0>3}.log", 102
@@ -98,7 +97,8 @@ SECTION = Section(
     """
 Each row compares the CPU time of Shoal's history checker with that of
 [Porcupine](https://github.com/anishathalye/porcupine), a checker in Go, on
-the histories in Porcupine's test suite. Set `PORCUPINE=FOLDER` to a checkout of Porcupine. Both checkers
+the histories in Porcupine's test suite. Set `PORCUPINE=FOLDER` to a checkout of Porcupine
+in which you have run `go test -c`. Both checkers
 read the history files, and must reach the verdict that Porcupine's tests expect for each file. The start of
 Python is not counted. Porcupine stops at the first key that fails,
 and so does `linearizable` by default. Scenarios and `shoal judge` search every key up to the earliest

@@ -53,7 +53,7 @@ async def run_stress(testbed: Testbed, history: History, seed: int, plan: Stress
         assert made.code == 201, made.text
     testbed.start_scenario_clock()
     inspector = InvariantRunner(
-        create_invariants(), lambda broken: history.find(f"{broken.checker}: {broken.text}"), testbed.now
+        create_invariants(), lambda broken: history.find(f"{broken.subject}: {broken.text}"), testbed.now
     )
     testbed.register_observer(inspector, closely=testbed.world == "simulated")
     looking = asyncio.create_task(inspector.check_snapshots_periodically(testbed))

@@ -1,1 +1,0 @@
-"""Runs `shoal try` on public projects, with their own test commands."""
