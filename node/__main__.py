@@ -14,7 +14,7 @@ from pathlib import Path
 
 lazy from shoal.cluster.hosts.standalone import run_host
 
-from .config import ALIASES, ConfigError, NodeConfig, load
+from .config import ConfigError, NodeConfig, load
 from .edge.sockets.address_discovery import resolve_auto_settings
 
 USAGE = 2
@@ -70,8 +70,6 @@ def _build_parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
         elif setting not in SETTINGS_WITHOUT_FLAG:
             meaning = meanings.get(setting, "").replace("%", "%%")
             parser.add_argument(f"--{setting.replace('_', '-')}", metavar="VALUE", help=meaning)
-    for alias in ALIASES:
-        parser.add_argument(f"--{alias.replace('_', '-')}", help=argparse.SUPPRESS)
     return parser
 
 

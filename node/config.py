@@ -30,8 +30,8 @@ from .topology import Topology
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
 """List settings whose flag is repeated for each value, with the flag's singular name."""
-ALIASES = {"plugin_patience_s": "plugin_timeout_s"}
-"""Old names of settings, which still work in files, variables and flags."""
+STORED_KEYS = {"plugin_patience_s": "plugin_timeout_s"}
+"""The settings that have another key in cluster.json, in a node's file of settings and in old recordings."""
 DATA_PORT = 4789
 """VXLAN (RFC 7348 section 8)."""
 CABLE_PORT = 8472
@@ -49,7 +49,7 @@ AUTHORITY_KEY = "ca-key.pem"
 METRICS_PORT = 9323
 """Prometheus reads metrics here; dockerd uses the same port."""
 WAS_PAUSED = signal.SIGURG
-"""Tells a node that a fault has frozen it, and not a busy machine. Nodes of earlier releases ignore it."""
+"""Tells a node that a fault has frozen it, and not a busy machine."""
 
 POOL_BITS_MAX = 20
 """A pool has at most about a million subnets."""
@@ -277,7 +277,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 def machine_effect_of(setting: str) -> MachineEffect | None:
     """Return what a setting does outside the emulation; None if it does nothing there, or is unknown."""
     kinds = {name: field.type for name, field in _fields_by_name().items()}
-    annotations = get_args(kinds.get(ALIASES.get(setting, setting)))
+    annotations = get_args(kinds.get(setting))
     return next((effect for effect in annotations if isinstance(effect, MachineEffect)), None)
 
 
@@ -386,7 +386,7 @@ def merge_sources(sources: Sequence[SettingsSource], complete: Complete = dict) 
     Raises a ConfigError that lists every invalid setting.
     """
     known = _fields_by_name()
-    newest = {ALIASES.get(name, name): (source, name) for source in sources for name in source.settings}
+    newest = {STORED_KEYS.get(name, name): (source, name) for source in sources for name in source.settings}
     written = {key: f"{source.place}{source.spell(name)}" for key, (source, name) in newest.items()}
     problems: list[str] = []
     settings: dict[str, Any] = {}

@@ -64,7 +64,7 @@ class JoinResult(msgspec.Struct, frozen=True):
     role: Role = "worker"
     store: tuple[str, ...] = ()
     data_port: int = 0
-    """The swarm's data path port; earlier releases send none."""
+    """The swarm's data path port."""
 
 
 class ManagerUnreachable(NodeError):

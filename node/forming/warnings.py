@@ -65,13 +65,12 @@ class IgnoredSwarmSettingReporter:
         yield from self._ignored_settings()
         if view.swarm is not None and view.swarm.data_port != port:
             yield (
-                f"this host uses data path port {port}, not {view.swarm.data_port}: "
-                "its own settings say so, or it joined with an earlier Shoal"
+                f"this host uses data path port {port}, not {view.swarm.data_port}: its own settings say so"
             )
         if others := sorted(member.name for member in view.members.values() if member.data_port != port):
             yield (
                 f"overlays do not reach {', '.join(others)}: the data path port there is not {port}. "
-                "Give all hosts the same Shoal and the same data_port, and let them join again"
+                "Give all hosts the same data_port, and let them join again"
             )
 
 

@@ -109,7 +109,7 @@ class CapturePoint(msgspec.Struct, frozen=True, kw_only=True):
     is_esp: bool = False
     """The captured bytes are the ESP packet, not the frame in it."""
     segment: str = ""
-    """The layer-2 network. Nodes up to 0.6.0 report neither this nor the next two fields."""
+    """The layer-2 network."""
     port_mac: str = ""
     """At a delivery: the MAC address for which the bridge has a fixed row to this port."""
     is_ipvlan: bool = False

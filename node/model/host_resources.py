@@ -21,7 +21,7 @@ DEFAULT_ARCHITECTURE = "x86_64"
 class HostResources(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The CPUs, memory and generic resources that a node offers to tasks.
 
-    The defaults apply to nodes of older Shoal releases, which do not report their resources.
+    The defaults apply to stored records that lack the resources.
     """
 
     cpus: int = 1

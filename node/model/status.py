@@ -80,7 +80,7 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     ineffective_changes: tuple[str, ...] = ()
     """The changes to the host network since the node's start that do not work as on Docker."""
     fast_path: str = ""
-    """FastPathStatus.state; "" from a simulated node, and from release 0.6.0 or earlier."""
+    """FastPathStatus.state; "" from a simulated node."""
     fast_path_reason: str = ""
     site: str = ""
     """Empty in a cluster without sites."""

@@ -287,8 +287,3 @@ class InMemoryFileSystem:
                     if kind == "directory"
                     else DirectoryOrWhiteoutMarker.NOTHING
                 )
-
-    # The earlier names, for users' stub programs that read files through `process.userland.files`.
-    text = read_text
-    changed_s = mtime_s
-    below = list_recursively

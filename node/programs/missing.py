@@ -2,7 +2,7 @@
 
 from ..model.container import ContainerRecord
 from ..runtime import catalogue
-from .removed import INSTEAD, SHELL_INSTEAD
+from .alternatives import INSTEAD, SHELL_INSTEAD
 
 NAME_MAX = 60
 LARGE_IMAGES = ("python", "debian", "ubuntu", "nicolaka/netshoot")

@@ -157,8 +157,6 @@ class Process:
         """The random number generator of the node on which this process runs."""
         return self.userland.rng
 
-    chance = rng  # its name up to 0.2.0
-
     @property
     def is_network_admin(self) -> bool:
         """Whether the process has CAP_NET_ADMIN. Only root gets capabilities."""

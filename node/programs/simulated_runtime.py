@@ -31,11 +31,11 @@ from ..runtime.users import User
 from ..stack.sandbox import Sandbox
 from ..tasks import start_task
 from . import applets, host_config
+from .alternatives import advice_for_missing_stub
 from .archive import InMemoryContainerFileSystem, InMemoryVolumeStorage
 from .files import InMemoryFileSystem
 from .pausing import PausableCoroutine
 from .process import IGNORED_BY_DEFAULT, Process, Program, SharedStubContainerState, SignalHandlers
-from .removed import hint_for_removed_stub
 from .streams import BrokenPipe, Pipe, ProgramOutputStream
 from .terminal import LineDiscipline, to_terminal_newlines
 
@@ -266,9 +266,8 @@ class SimulatedRuntime:
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         if not image.is_simulated:
-            return InvalidParameter(
-                f"{image.name} has real programs only{''.join(map(hint_for_removed_stub, image.entrypoint))}"
-            )
+            advice = "".join(map(advice_for_missing_stub, image.entrypoint))
+            return InvalidParameter(f"{image.name} has real programs only{advice}")
         sources = [mount.source for mount in mounts if mount.type == "bind" or mount.subpath]
         if sources:
             return InvalidParameter(
@@ -364,12 +363,12 @@ def _exec_error(
     if applets.find(command, programs) is not None:
         return None
     if "/" not in command:
-        return NotExecutable(f"executable file not found in $PATH{hint_for_removed_stub(command)}")
+        return NotExecutable(f"executable file not found in $PATH{advice_for_missing_stub(command)}")
     if files.is_directory(command):
         return NotExecutable("is a directory", exists=True)
     if files.read(command) is not None:
         return NotExecutable("permission denied", exists=True)
-    return NotExecutable(f"stat {command}: no such file or directory{hint_for_removed_stub(command)}")
+    return NotExecutable(f"stat {command}: no such file or directory{advice_for_missing_stub(command)}")
 
 
 def _new_process(

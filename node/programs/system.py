@@ -9,10 +9,10 @@ from ..model.ids import short
 from ..model.times import parse_duration
 from ..runtime import users
 from ..runtime.signals import SIGTERM
+from .alternatives import advice_for_missing_stub
 from .kernel_files import list_kernel_directory, read_file
 from .options import UnsupportedUsage, WrongUsage, read
 from .process import Process
-from .removed import hint_for_removed_stub
 from .table import find_program_or_report_missing, run_stub_program
 
 SLEEP_MAX_S = 10 * 365 * 86_400
@@ -33,7 +33,7 @@ async def timeout(process: Process) -> int:
     words = read(process, least=2, until_word=True).words
     program = find_program_or_report_missing(words[1], process)
     if program is None:
-        reason = f"No such file or directory{hint_for_removed_stub(words[1])}"
+        reason = f"No such file or directory{advice_for_missing_stub(words[1])}"
         return process.fail(f"timeout: can't execute '{words[1]}': {reason}", 127)
     try:
         async with asyncio.timeout(_parse_seconds(words[0])):
@@ -176,7 +176,7 @@ async def exec_program_from_arguments(process: Process) -> int:
     words = process.arguments[1:]
     program = find_program_or_report_missing(words[0], process) if words else None
     if program is None:
-        reason = f"not found{hint_for_removed_stub(words[0]) if words else ''}"
+        reason = f"not found{advice_for_missing_stub(words[0]) if words else ''}"
         return process.fail(f"{process.arguments[0]}: exec: {' '.join(words)}: {reason}", 127)
     entry = process.userland.processes.get(process.pid)
     if entry is not None:

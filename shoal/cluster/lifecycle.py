@@ -11,7 +11,7 @@ from contextlib import closing, contextmanager, suppress
 from typing import Literal
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster import earlier_releases, stored_data, stored_options
+from shoal.cluster import stored_data, stored_options
 from shoal.cluster.address_blocks import reserve_address_block, reserve_block_to_resume
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.directories import check_new_cluster_lasts
@@ -240,9 +240,7 @@ def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:
 def halt(name: str) -> None:
     """Stop a cluster, whatever state it is in, and keep its data. Raises ClusterError."""
     with claim_cluster_name(name):
-        earlier_releases.upgrade_running_cluster(name)
         end_processes(name, is_graceful=True)
-        earlier_releases.upgrade_stopped_cluster(name)
         durable_files.sync_file_system(cluster_directory_path(name))
 
 

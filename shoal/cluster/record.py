@@ -42,6 +42,7 @@ from shoal.decoding import prepared
 from shoal.machine import durable_files
 from shoal.node.config import NodeConfig
 from shoal.node.topology import Topology
+from shoal.versions.release import current_release
 from shoal.versions.stored_formats import CLUSTER, UnknownFormat
 
 BLOCKS_MAX = 250
@@ -172,6 +173,8 @@ class Cluster(msgspec.Struct, kw_only=True):
     """The fast path's process, which lets containers exchange frames in the kernel (node/edge/fast_path)."""
     code: str | None = None
     """The digest of the supervisor's code; "" for a temporary cluster, None if an older Shoal started it."""
+    release: str = ""
+    """The release of Shoal that has last started the cluster; "" up to 0.8.0."""
     topic_name: str = ""
     """The cluster's name in MQTT topics, if nodes on other machines have their own name for it."""
     boot_id: str = ""
@@ -317,10 +320,18 @@ def stopped_advice(cluster: Cluster) -> str:
 
 
 def require_running_cluster(name: str) -> Cluster:
-    """Return a running cluster, with the hosts that it has now. Raises ClusterError if there is none."""
+    """Return a running cluster, with the hosts that it has now.
+
+    Raises ClusterError if there is none, or if its processes are those of another release.
+    """
     cluster = require_cluster(name)
     if cluster.is_stopped:
         raise ClusterError(f'cluster "{name}" is stopped: {stopped_advice(cluster)}')
+    if not cluster.is_remote and cluster.release != current_release():
+        raise ClusterError(
+            f'another release of Shoal runs cluster "{name}": restart the cluster with '
+            f'"{suggested_command("stop", name)}" and "{suggested_command("up -d", name)}". It keeps its data'
+        )
     return cluster
 
 

@@ -35,6 +35,7 @@ from shoal.cluster.record import (
 from shoal.cluster.stored_data import has_data
 from shoal.cluster.supervisor_client import check_started, log_tail
 from shoal.machine import timeouts
+from shoal.versions.release import current_release
 lazy from shoal.cluster.live import node_processes
 
 STOP_TIMEOUT_S = 15.0
@@ -56,6 +57,7 @@ def start_supervisor(
     process exits. If the start fails, all processes are ended, and the files stay. Raises ClusterError.
     """
     changes, is_resuming = None, has_data(cluster.directory)
+    cluster.release = current_release()
     try:
         cluster.save_record()
         supervisor, changes = _spawn_supervisor(cluster, module, held, owner)

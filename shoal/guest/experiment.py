@@ -104,7 +104,7 @@ class Experiment:
         because a new TLS certificate might not be valid on the old date.
         """
         hashes = hashes_by_input_group(self._prepared.input_hashes_for_replay(scenario, without))
-        if wanted.date is not None and not wanted.changed_inputs(hashes):
+        if not wanted.changed_inputs(hashes):
             self._boot = replace(self._boot, date=wanted.date)
         self._boot = replace(self._boot, is_fast=self._boot.is_fast and wanted.is_fast)
 

@@ -79,7 +79,7 @@ def inputs_changed_since_run(inputs: Sequence[RunInputHash], wanted: ReplayId) -
 
     The list is empty if nothing has changed, or if the changes cannot be identified.
     """
-    if wanted.locator is None or wanted.locator == input_checksums(inputs):
+    if wanted.locator == input_checksums(inputs):
         return []
     try:
         before = msgspec.msgpack.decode(

@@ -192,8 +192,6 @@ class Finding:
         """
         return self.subject
 
-    checker = name
-
     def with_doubts(self, *doubts: str) -> Finding:
         """Return the finding with further reasons why accepting it leaves the run undecided."""
         return replace(self, doubts=(*self.doubts, *doubts))

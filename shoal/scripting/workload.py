@@ -13,7 +13,6 @@ from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.workload.clients import WorkloadRunner as Clients
-from shoal.scripting.later_uses import is_used_after_block
 from shoal.scripting.session import ScriptSession
 from shoal.scripting.unread_failures import UNREAD
 
@@ -109,7 +108,7 @@ def defer_readable_failures(session: ScriptSession) -> list[Workload]:
     gc.collect()  # nobody can read a result that only a dead cycle holds
     dropped = []
     for load in unread:
-        if load._handed_out() is None and not is_used_after_block(load):  # finish() gives the result again
+        if load._handed_out() is None:
             dropped.append(load)
         else:
             session.run.script.mark_findings_read(load._clients)

@@ -70,13 +70,6 @@ class VersionedFormat:
                 f"{subject} has the {MARK} {text!r}, which is no version: correct it, or {self.otherwise}"
             )
 
-    def is_older(self, document: bytes) -> bool:
-        """Return whether a JSON document is well-formed, and has an earlier version of this format."""
-        try:
-            return _version_decoder.decode(document).format_version in range(FIRST, self.version)
-        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
-            return False
-
     def check_json_version(self, document: bytes, subject: object) -> bytes:
         """Check the format version of a JSON document, and return the document. Raises UnknownFormat."""
         try:
@@ -94,11 +87,7 @@ STORE = VersionedFormat(1, "move the file away to start empty")
 RECORD = VersionedFormat(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
 CLUSTER = VersionedFormat(5, "stop the cluster with the Shoal that started it")
-"""cluster.json. It has all settings of its nodes, so a new setting needs a new version.
-
-Releases up to 0.6.0 delete a stopped cluster whose record they can read, which is up to version 3. Those
-before 0.3.0 ignore the version, but refuse the settings that they do not know.
-"""
+"""cluster.json. It has all settings of its nodes, so a new setting needs a new version."""
 RECORDING = VersionedFormat(4, _SAME_SHOAL)
 """The first line of a recording, and of a saved moment. See also cluster/simulated/old_recordings/."""
 JOINED_SWARM = VersionedFormat(1, _SAME_SHOAL)

@@ -170,7 +170,7 @@ class ConnectionDescriber:
         by_subnet = [
             name
             for name, network in known.items()
-            if (network.driver in _ON_A_PARENT or not segment)  # a node up to 0.6.0 names no segment
+            if (network.driver in _ON_A_PARENT or not segment)  # a drop can lack its segment
             and any(_is_in(end[0], network.subnet) for end in hop.packet.flow[1:])
         ]
         if segment and by_subnet and _joins_only_hosts(hop):  # a macvlan often has the LAN's subnet

@@ -54,11 +54,9 @@ class LoadRecorder:
         self._next: int | None = None
         """The number of the first sample that is not recorded yet."""
 
-    def record_counts(self, node: str, counts: FlowCounts | None) -> None:
-        """Take the totals that a node has just sent; None if it does not count."""
+    def record_counts(self, node: str, counts: FlowCounts) -> None:
+        """Take the totals that a node has just sent."""
         now = self._journal.now
-        if counts is None:  # an earlier release, which has no links either
-            counts = FlowCounts(switchboard=FlowTotals(since=0.0), is_partial=True)
         if self._next is None:
             self._next = math.ceil(now / self._step_s)
         before = self._readings.get((node, "switchboard"))

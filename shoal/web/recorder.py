@@ -101,7 +101,7 @@ class NodeStateRecorder:
         )
         if overview.topology is not None:
             self.journal.record_state("sites", "all", overview.topology)
-        if self._load is not None:
+        if self._load is not None and overview.flows is not None:
             self._load.record_counts(node, overview.flows)
         before, self._last[node] = self._last.get(node, overview), overview
         self._record_peers(node, before, overview)

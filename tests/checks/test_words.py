@@ -22,11 +22,8 @@ INSTEAD = {
     "warm python": "fork server",
     "see the module": "what the class does",
 }
-RELEASED = re.compile(
-    r"plugin.patience|fabric(\.sock|\.away|_process)|seed, \"fabric\"|--mended|[`\"]mend(ed)?[`\":]",
-    re.IGNORECASE,
-)
-"""Names in the released interface or in stored data. They stay, or have an alias."""
+STORED = re.compile(r"plugin_patience_s|fabric(\.sock|\.away|_process)|seed, \"fabric\"", re.IGNORECASE)
+"""Names in stored data, which must stay."""
 RETIRED = re.compile(
     r"(?<![`\"])((fails|hangs) meanwhile|away while callers start|restart while nobody calls)"
     r"|Never drawn|Drawn, but|drew no fault|went on without a member|With it came|id may come twice"
@@ -43,7 +40,7 @@ def texts():
 
 
 def paraphrases(line):
-    words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", RELEASED.sub("", line)).lower()
+    words = re.sub(r"(?<=[a-z])(?=[A-Z])|_", " ", STORED.sub("", line)).lower()
     return [f"say {term}" for pattern, term in INSTEAD.items() if re.search(rf"\b{pattern}\b", words)]
 
 

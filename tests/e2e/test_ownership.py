@@ -31,10 +31,9 @@ def test_only_the_folders_of_ended_simulations_are_removed(
     ours = folders.create_locked_temp_folder()
     ended = made_elsewhere()  # its PID is 1, which exists in every namespace
     assert set(tmp_path.iterdir()) == {ours, ended}
-    (of_older_shoal := tmp_path / f"shoal-sim-{os.getpid():07}-old").mkdir()
-    (tmp_path / "shoal-sim-9999999-old").mkdir()
+    (foreign := tmp_path / "shoal-sim-notes").mkdir()
     second = folders.create_locked_temp_folder()
-    assert set(tmp_path.iterdir()) == {ours, second, of_older_shoal}
+    assert set(tmp_path.iterdir()) == {ours, second, foreign}
     for folder in (ours, second):
         folders.remove(folder)
 

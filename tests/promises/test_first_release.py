@@ -9,8 +9,8 @@ import yaml
 
 import shoal
 from shoal.cluster.address_blocks import preferred_block
+from shoal.node.programs.alternatives import INSTEAD
 from shoal.node.programs.applets import find
-from shoal.node.programs.removed import INSTEAD
 from tests.support.choice import one_in
 
 ROOT = Path(__file__).parents[2]

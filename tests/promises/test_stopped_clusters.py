@@ -1,4 +1,4 @@
-"""Clusters last from release to release, in both directions. Each release's own code comes from git."""
+"""Clusters last from release to release. Each release's own code comes from git."""
 
 import json
 import subprocess
@@ -9,19 +9,17 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.address_blocks import reserve_address_block
-from shoal.versions.stored_formats import CLUSTER
+from shoal.versions.release import current_release
 from tests.promises.engine_api import until
 from tests.support.crashes import crash, shut_down
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 RELEASES = {
-    "0.2.0": "c56313d1",
-    "0.3.0": "8940870e",
-    "0.5.0.dev0": "2dfa2889",
     "0.5.0": "b9ef8d5d",
     "0.6.0": "1f18af39",
     "0.7.0": "aa1a7e42",
+    "0.8.0": "2cfe2c9f4",
 }
 WORK = """
 docker network create -d overlay --attachable app
@@ -39,11 +37,11 @@ POOL = ["--set", 'default_addr_pool=["10.200.0.0/16"]']
 
 
 @pytest.fixture(scope="module")
-def start_release(tmp_path_factory):
-    """Give a function that starts the `shoal` command of a release."""
+def run_release(tmp_path_factory):
+    """Give a function that runs the `shoal` command of a release, and returns its messages."""
     sources = tmp_path_factory.mktemp("releases")
 
-    def start(release, place, *words):
+    def run(release, place, *words):
         if not (source := sources / release).exists():
             source.mkdir()
             unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
@@ -51,47 +49,11 @@ def start_release(tmp_path_factory):
                 ["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True
             )
         command = [sys.executable, "-m", "shoal", *words]
-        return subprocess.Popen(command, cwd=source, env=place.environment, stderr=subprocess.PIPE, text=True)
+        return subprocess.run(
+            command, cwd=source, env=place.environment, capture_output=True, text=True
+        ).stderr
 
-    return start
-
-
-@pytest.fixture
-def run_release(start_release):
-    """Give a function that runs the `shoal` command of a release, and returns its messages."""
-    return lambda *arguments: start_release(*arguments).communicate()[1]
-
-
-def test_the_up_of_every_earlier_release_spares_a_stopped_cluster(place, run_release):
-    place.unpack(RELEASES["0.2.0"])
-    place.shoal("stop")
-    place.shoal("up -d --simulated --hosts 1 --name crashed")
-    crash(place.path / "home/crashed")
-
-    def files():
-        return {path: path.read_bytes() for path in (place.path / "home").rglob("*") if path.is_file()}
-
-    before = files()
-    try:
-        for release in RELEASES:
-            for words in (["--name", "old"], ["--name", "crashed", "--simulated"]):
-                said = run_release(release, place, "up", "-d", *words)
-                assert ("cannot be read" if release == "0.2.0" else "newer Shoal") in said, release
-                assert files() == before, release
-    finally:
-        place.shoal("down --all")
-
-
-def test_an_earlier_up_that_waits_in_a_terminal_spares_its_cluster_after_todays_stop(place, start_release):
-    with start_release("0.2.0", place, "up", "--nodes", "1", "--no-swarm") as waiting:
-        try:
-            assert any("Press Ctrl-C" in line for line in waiting.stderr)
-            place.shoal("stop")
-            assert "cannot be read" in waiting.stderr.read()
-            assert (place.path / "home/old/node-1/state.db").exists()
-        finally:
-            waiting.kill()
-            place.shoal("down")
+    return run
 
 
 @pytest.mark.usefixtures("docker_cli", "namespaces")
@@ -103,6 +65,8 @@ def test_an_earlier_up_that_waits_in_a_terminal_spares_its_cluster_after_todays_
         ("0.6.0", "--simulated", "shutdown", False),
         ("0.7.0", "--etcd-members 3", "its own stop", True),
         ("0.7.0", "--simulated", "its own stop", False),
+        ("0.8.0", "", "stop", False),
+        ("0.8.0", "--simulated", "stop", False),
     ],
 )
 def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, option, ending, has_neighbor):
@@ -116,7 +80,7 @@ def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, op
         said = run_release(release, place, "up", "-d", "--hosts", "2", *option.split(), *addresses)
         assert "ready in" in said
         record = json.loads((directory / "cluster.json").read_text())
-        assert record["format_version"] < CLUSTER.version, "today's code has run"
+        assert record.get("release") != current_release(), "today's code has run"
         select = place.shoal("env node-1")
 
         def sh(commands):
@@ -126,6 +90,8 @@ def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, op
         image = "alpine" if option == "--simulated" else sh("docker commit once mine")[0]
         before = sh(IDENTITIES)
         if ending == "stop":
+            for command in ("ps", "chaos loss 5%", "up -d"):
+                assert "restart the cluster with" in place.refusal(command)
             place.shoal("stop")
         elif ending == "its own stop":
             assert "is stopped" in run_release(release, place, "stop")
@@ -139,7 +105,7 @@ def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, op
         said = place.python("shoal", "up", "-d").stderr
         assert "2 hosts ready" in said
         assert (f"moves from 127.0.{block}.0/24" in said) == has_neighbor
-        assert ("gets etcd 3." in said) == (option != "--simulated")
+        assert ("gets etcd 3." in said) == (option != "--simulated" and "etcd_program" not in record)
         assert sh(IDENTITIES) == before
         assert sh("docker logs once; docker cp once:/file - | tar -xO") == ["logged", "layer"]
         assert sh(f"docker run --rm -v work:/data {image} cat /data/file") == ["thesis"]

@@ -381,5 +381,5 @@ def test_a_script_can_look_at_lost_writes_after_its_block():
         swarm.run("db")
         load = swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
         swarm.sleep(1)
-        load.finish()
-    assert load.finish().lost
+        result = load.finish()
+    assert result.lost

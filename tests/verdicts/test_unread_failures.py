@@ -79,35 +79,6 @@ def test_a_block_raises_for_a_dropped_result_and_the_script_can_catch_that(last_
     assert (done.returncode, done.stderr.count("were lost")) == (code, code)
 
 
-def finished_unread(swarm):
-    swarm.run("db")
-    load = swarm.workload("set", ["db"], add=["true", "{value}"], read=["true"], settle=1)
-    swarm.sleep(1)
-    load.finish()
-    return load
-
-
-def test_a_variable_defers_the_failure_only_if_it_is_used_again():
-    def returns():
-        with shoal.simulated(nodes=1) as swarm:
-            load = finished_unread(swarm)
-            swarm.sleep(1)
-            return load
-
-    def overwrites():
-        with shoal.simulated(nodes=1) as swarm:
-            load = finished_unread(swarm)
-        load = returns()
-        load.finish()
-
-    with pytest.raises(AssertionError, match="were lost"):
-        overwrites()
-    with shoal.simulated(nodes=1) as swarm:
-        loads = [finished_unread(swarm)]
-    assert loads[0].finish().lost
-    assert returns().finish().lost
-
-
 TESTS = """
 import pytest
 at_import = run()

@@ -38,7 +38,6 @@ from .flow_counts import FastPathFlowReader
 from .heartbeats import PERMISSION_S, HeartbeatResponder
 from .pairs import ForwardingRequest
 from .process import connect
-from .rules import SLOWER
 from .statements import ForwardingRequestBuilder
 
 BLOCK_S = 0.1
@@ -66,16 +65,10 @@ class FastPathConnection:
     def __init__(self, connection: socket.socket, greeting: dict[str, Any], opened: list[int]) -> None:
         self.number: int = greeting["number"]
         self.remedy: str = greeting["lacking"]
-        self.has_ways: bool = greeting.get("has_ways", False)
-        """Whether the fast path can apply loss and NAT. In earlier releases it cannot."""
-        self.has_flows: bool = greeting.get("has_flows", False)
-        """Whether the fast path remembers the flows that it forwards. In earlier releases it does not."""
-        self.has_counts: bool = greeting.get("has_counts", False)
-        """Whether the fast path can count frames by their addresses. In earlier releases it cannot."""
-        self.limit: str = greeting.get("limit", "")
+        self.has_ways: bool = greeting["has_ways"]
+        """Whether this kernel lets the fast path apply loss and NAT."""
+        self.limit: str = greeting["limit"]
         """Why the fast path cannot carry connections to services and published ports; "" if it can."""
-        if not greeting.get("has_translations"):
-            self.limit = self.limit or f"{SLOWER} services until you restart the cluster, which is older"
         self.user, self.network, self._totals = opened
         self.heartbeats: HeartbeatResponder | None = None
         self.socket = connection
@@ -165,9 +158,7 @@ class FastPathClient:
         self._statements = ForwardingRequestBuilder(
             self._fast_path_policy, self._wires, self._fast_path.number, not self._fast_path.limit
         )
-        self._flows = FastPathFlowReader(
-            self._meter, self._wires, self.schedule_forwarding_request, can_count=self._fast_path.has_counts
-        )
+        self._flows = FastPathFlowReader(self._meter, self._wires, self.schedule_forwarding_request)
         self._permitted = self._applied = NONE
         """The permission in the last statement sent, and the permission in the last statement answered."""
         self._stated = ForwardingRequest(0)
@@ -190,7 +181,7 @@ class FastPathClient:
         self._poll.register(self._fast_path.socket, select.POLLIN)
         self._loop.add_reader(self._fast_path.socket.fileno(), self._receive_response)
         self._fast_path_policy.listeners.append(self.send_forwarding_request_now)
-        self._fast_path_policy.connection_tracker.set_fast_path(is_present=self._fast_path.has_flows)
+        self._fast_path_policy.connection_tracker.set_fast_path(is_present=True)
         self._wires.noticed = self.schedule_forwarding_request
 
     def schedule_forwarding_request(self) -> None:
@@ -295,7 +286,7 @@ class FastPathClient:
             message = None
         if message is None or "error" in message:
             self._close_after_failure("its process has ended" if message is None else message["error"])
-        elif "number" in message:  # the fast path of an earlier release also reports its direct interfaces
+        else:
             self._answered, now = message["number"], time.monotonic()
             self._rests_until = now + min(REST_FACTOR * (now - self._asked_at), REST_S_MAX)
             self._applied = self._permitted

@@ -20,17 +20,15 @@ ASK_S = 0.9
 class FastPathFlowReader:
     """Adds the request to count to a node's statements. ``send_soon`` causes a statement."""
 
-    def __init__(
-        self, meter: FlowMeter, wires: VethFrameRelay, send_soon: Callable[[], None], *, can_count: bool
-    ) -> None:
-        self._meter, self._wires, self._send_soon, self._can_count = meter, wires, send_soon, can_count
+    def __init__(self, meter: FlowMeter, wires: VethFrameRelay, send_soon: Callable[[], None]) -> None:
+        self._meter, self._wires, self._send_soon = meter, wires, send_soon
         self._asked_at = -math.inf
         self._is_due = self._is_stated = False
         self._totals: dict[tuple[Any, ...], int] = {}
         meter.ask_fast_path = self._ask
 
     def _ask(self) -> None:
-        if self._can_count and monotonic() >= self._asked_at + ASK_S:
+        if monotonic() >= self._asked_at + ASK_S:
             self._asked_at, self._is_due = monotonic(), True
             self._send_soon()
 
@@ -41,7 +39,7 @@ class FastPathFlowReader:
 
     def add_question(self, statement: ForwardingRequest) -> ForwardingRequest:
         """Return the statement with the request to count, while the meter is counting."""
-        self._is_stated = self._can_count and self._meter.is_counting()
+        self._is_stated = self._meter.is_counting()
         if not self._is_stated:
             return statement
         asks, self._is_due = self._is_due, False

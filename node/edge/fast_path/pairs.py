@@ -5,7 +5,7 @@ loss or NAT. It exists only if both the sending and the receiving node permit it
 """
 
 from collections.abc import Mapping
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 
@@ -30,7 +30,7 @@ class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_default
     segment: str
     mac: Mac
     is_isolated: bool = False
-    """Whether it may only be an end of translated connections. The greeting must say ``has_translations``."""
+    """Whether it may only be an end of translated connections."""
 
 
 class RequestedForwardingEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -113,7 +113,7 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     """A node's message to the fast path process, which lists all traffic that the kernel may forward for it.
 
     Nodes are identified by their underlay addresses. A node may set ``lossy`` only if the process has said
-    ``has_ways`` in its first response, and ``translations`` only if it has said ``has_translations``.
+    ``has_ways`` in its first response, and ``translations`` only if that has named no ``limit``.
     """
 
     number: int
@@ -124,14 +124,12 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     wanted: tuple[RequestedForwardingEntry, ...] = ()
     lossy: tuple[LossyLink, ...] = ()
     translations: tuple[StatedTranslation, ...] = ()
-    connections: tuple[Any, ...] = ()
-    """What nodes of earlier releases send in place of ``translations``. Those pass the switchboard."""
     asks_idle_times: bool = False
     """Whether the response shall say for how long the connection of each translation has been idle."""
     asks_flows: bool = False
-    """Whether the response shall list the recent flows. The greeting must say ``has_flows``."""
+    """Whether the response shall list the recent flows."""
     counted_ports: tuple[Short, ...] | None = None
-    """The published ports, while the kernel shall count frames. The greeting must say ``has_counts``."""
+    """The published ports, while the kernel shall count frames."""
     asks_counts_of: tuple[str, ...] | None = None
     """The names of the interfaces whose counts the response shall have."""
 

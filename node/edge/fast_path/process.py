@@ -35,7 +35,7 @@ from .rules import ForwardingRuleManager
 from .ways import PermittedWays, permitted_loss_and_nat_entries
 
 SOCKET = "fabric.sock"
-"""The socket's name in the cluster's directory. Clusters of earlier releases use it, too."""
+"""The socket's name in the cluster's directory."""
 CRUN_S = 10.0
 """How long crun may take to make the user namespace, where only crun is allowed to."""
 POLL_MS = 1000
@@ -105,9 +105,12 @@ class FastPathController:
         self._number += 1
         node = self._nodes[connection] = _Node(address)
         self._frozen.discard(address)
-        greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
-        greeting |= {"limit": self._rules.limit, "has_flows": True, "has_translations": True}
-        greeting |= {"has_counts": True}
+        greeting = {
+            "number": self._number,
+            "lacking": self._remedy,
+            "has_ways": self._rules.has_ways,
+            "limit": self._rules.limit,
+        }
         with ExitStack() as passed:
             totals = passed.enter_context(Path("/proc/self/net/dev").open())  # each node needs its own offset
             descriptors = [*self._namespace_fds, totals.fileno()]

@@ -186,7 +186,7 @@ class UnixSocketLinkPool:
                 opened.send(self._address.encode(), socket.MSG_NOSIGNAL)
                 return opened
         except OSError:
-            pass  # that, an older release, or no node at all: UDP reaches it
+            pass  # that, or no node at all: UDP reaches it
         if opened is not None:
             opened.close()
         return None

@@ -3,10 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 
+from ..alternatives import advice_for_missing_stub
 from ..kernel_files import list_kernel_directory
 from ..options import UnsupportedUsage, read, whole
 from ..process import Process
-from ..removed import hint_for_removed_stub
 from ..table import find_program_or_report_missing, run_stub_program
 from .state import BreakOrContinue, ShellExit, ShellState
 
@@ -87,7 +87,7 @@ async def _builtin_exec(shell: ShellState, process: Process) -> int:
     if not words or words[0].startswith("-"):
         raise UnsupportedUsage(" ".join(process.arguments[:2]))
     if (program := find_program_or_report_missing(words[0], process)) is None:
-        raise ShellExit(process.fail(f"exec: {words[0]}: not found{hint_for_removed_stub(words[0])}", 127))
+        raise ShellExit(process.fail(f"exec: {words[0]}: not found{advice_for_missing_stub(words[0])}", 127))
     raise ShellExit(await run_stub_program(program, process.with_arguments(words)))
 
 

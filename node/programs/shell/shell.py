@@ -11,10 +11,10 @@ from dataclasses import replace
 
 from ...runtime.signals import SIGINT
 from ...tasks import report_unexpected_exception
+from ..alternatives import advice_for_missing_stub
 from ..files import NoSpaceLeftError
 from ..options import REAL_ONES, REFUSED_CODE, MissingArgument, UnsupportedUsage, read
 from ..process import Process, ShellLimitExceeded, SignalHandlers
-from ..removed import hint_for_removed_stub
 from ..streams import BrokenPipe, Pipe, ProgramOutputStream
 from ..table import find_program_or_report_missing, run_stub_program
 from .builtins import BUILTINS
@@ -234,7 +234,7 @@ class Shell(ShellState):
         program = find_program_or_report_missing(name, process)
         if program is None:
             instead = (
-                hint_for_removed_stub(name) or f": this container has only a few stub programs; {REAL_ONES}"
+                advice_for_missing_stub(name) or f": this container has only a few stub programs; {REAL_ONES}"
             )
             return process.fail(f"{self.name}: {name}: not found{instead}", NOT_FOUND_CODE)
         userland = process.userland

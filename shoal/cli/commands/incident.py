@@ -99,7 +99,6 @@ def show(name: str) -> int:
 @command.command()
 @click.argument("name", type=IncidentNameParam())
 @click.option("--fixed", is_flag=True, help="Play the incident with its fix applied.")
-@click.option("--mended", "fixed", is_flag=True, hidden=True)
 @click.option("--live", is_flag=True, help="Play the incident on a live cluster, in real time.")
 @seed_option("Seed for all random choices. Cannot be combined with --live.")
 @click.option(
@@ -140,7 +139,6 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
     exit_code = 0 if is_as_expected else result.verdict.exit_code or 1
     if as_json:
         shown = {"incident": name, "fixed": fixed, "as_expected": is_as_expected, **result.as_json()}
-        shown |= {"mended": fixed, "as_told": is_as_expected}  # their names in earlier releases
         click.echo(msgspec.json.format(msgspec.json.encode(shown), indent=2).decode())
         return exit_code
     click.echo()

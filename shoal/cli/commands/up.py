@@ -68,7 +68,6 @@ lazy from shoal.scenario.schema.topology import SETTING, settings_for
     show_default=True,
     help="Seconds to wait for a plugin that does not answer.",
 )
-@click.option("--plugin-patience", "plugin_timeout_s", default=30.0, hidden=True)
 @click.option(
     "--block",
     type=int,

@@ -5,7 +5,6 @@ from itertools import groupby, takewhile
 
 from shoal.cluster.capture.hops import HOST, Hop, Role
 from shoal.node.datapath.drops import DropReason
-from shoal.node.wire import ip, ipv4
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,8 +57,6 @@ class Connection:
             last = part.request[-1]
             if not last.has_ended:
                 gaps.append(f"the packet was last seen at {_place(last)}")
-            elif _may_be_translated_unrecorded(part):
-                gaps.append(f"{last.node} runs an older Shoal, which does not record translations")
             elif last.has_lookalike:
                 gaps.append(f"rules that Shoal does not record may have sent it on from {_place(last)}")
             if part.answer and part.answer[0].point.stage != "transmit" and not last.verdict:
@@ -94,17 +91,6 @@ def _success(way: list[Hop]) -> tuple[bool, int]:
     last = way[-1]
     has_arrived = last.verdict in ("", DropReason.NO_LISTENER, DropReason.NO_CONNECTION)
     return last.point.stage == "deliver" and has_arrived, len(way)
-
-
-def _may_be_translated_unrecorded(connection: Connection) -> bool:
-    """Whether a request ends at the NAT or balancer of a node up to 0.6.0, which may have sent it on."""
-    last = connection.request[-1]
-    if last.verdict or last.point.segment or not (last.sandbox == HOST or last.is_at_balancer):
-        return False
-    if last.has_lookalike or not connection.answer or last.packet.flow.protocol != ipv4.PROTOCOL_ICMP:
-        return True  # over TCP and UDP, the host's own answer may be that of docker-proxy
-    head = ip.peek_ip_header_in_frame(connection.answer[0].frame)
-    return head is None or head.ttl != ipv4.TTL_DEFAULT  # forwarding would have lowered it
 
 
 def _is_back(last: Hop, first: Hop) -> bool:

@@ -25,6 +25,7 @@ from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import decode
+from shoal.versions.release import current_release
 
 ANSWER_S, AGAIN_S = 6.0, 1.0
 """How long a host may take to answer, and how long if it did not answer the last time."""
@@ -32,7 +33,7 @@ NO_CERTIFICATES = (
     "{} has no certificates, so its power, its logs and its containers' output cannot be reached. "
     "To give it certificates, see {}"
 )
-NO_PORT = "{} has no operator port: run this version of Shoal on its machine, and leave operator_port set"
+NO_PORT = "{} has no operator port: leave operator_port set on its machine"
 
 
 async def read_nodes(store: Store, cluster: Cluster, endpoints: Sequence[str]) -> list[NodeEntry]:
@@ -100,6 +101,8 @@ async def _describe(entry: NodeEntry) -> HostDescription:
 
 
 def _take_over(description: HostDescription, entry: NodeEntry, cluster: Cluster) -> None:
+    if description.release != current_release():
+        raise ClusterError("another release of Shoal runs this host: restart the cluster with this release")
     settings = {name: value for name, value in description.settings.items() if name in SHARED_SETTINGS}
     config = entry.config.with_overrides(settings)
     # Files of a host are of use only where the cluster's directory links to them, as in Compose's console.

@@ -8,6 +8,7 @@ import msgspec
 
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import NodeEntry, State
+from shoal.versions.release import current_release
 
 _PLAIN_SETTINGS = ("cluster", "underlay_address", "control_port", "metrics_port", "lease_s", "broker")
 SHARED_SETTINGS = (*_PLAIN_SETTINGS, "topology")
@@ -15,10 +16,11 @@ SHARED_SETTINGS = (*_PLAIN_SETTINGS, "topology")
 
 
 class HostDescription(msgspec.Struct, frozen=True):
-    """A node's state, and the values of its SHARED_SETTINGS."""
+    """A node's state, the values of its SHARED_SETTINGS, and the release of Shoal that runs it."""
 
     state: State
     settings: dict[str, str | int | float]
+    release: str = ""
 
 
 class HostPower:
@@ -42,7 +44,7 @@ class HostPower:
         settings = {name: getattr(entry.config, name) for name in _PLAIN_SETTINGS}
         if entry.config.topology is not None:
             settings["topology"] = msgspec.json.encode(entry.config.topology).decode()
-        return HostDescription(entry.current_state, settings)
+        return HostDescription(entry.current_state, settings, current_release())
 
     def is_up(self) -> bool:
         """Return whether the node is alive and not frozen by Shoal. A merely slow node is up."""

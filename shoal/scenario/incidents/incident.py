@@ -20,7 +20,6 @@ from shoal.scenario.schema.model import Scenario
 
 HERE = Path(__file__).parent
 SEPARATOR = "\n---\n"
-OLD_KEYS = {"mend": "fix", "mended": "fixed"}
 
 
 class IncidentRecordBase(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -104,7 +103,7 @@ def incident(name: str) -> Incident:
         raise KeyError(name)
     path = HERE / f"{name}.yaml"
     head, _, text = path.read_text().partition(SEPARATOR)
-    fields = {OLD_KEYS.get(key, key): value for key, value in parse_yaml(head, str(path))[0].items()}
+    fields = parse_yaml(head, str(path))[0]
     try:
         page = msgspec.convert(fields, prepared(IncidentExplanation))
     except msgspec.ValidationError as error:

@@ -18,9 +18,9 @@ INPUTS = {
 RUN_DIGITS, INPUT_DIGITS = 12, 4
 ID = re.compile(
     rf"([0-9a-f]{{{RUN_DIGITS}}})-([0-9a-f]{{{INPUT_DIGITS * len(INPUTS)}}})"
-    r"(?:-([0-9a-f]{8})([01])([0-9a-f]{8})([0-9a-f]{8}))?"
+    r"-([0-9a-f]{8})([01])([0-9a-f]{8})([0-9a-f]{8})"
 )
-"""The fields of ReplayId. The ids of earlier releases end after the second."""
+"""The fields of ReplayId."""
 NO_LATENCIES = "computing takes no time in the guest kernel, so latencies and rates mean nothing"
 
 
@@ -31,9 +31,9 @@ class ReplayId:
     output: str
     inputs: Mapping[str, str]
     """A hash for each of INPUTS. The text has only the beginning of each hash."""
-    date: int | None = None
-    is_fast: bool = True
-    locator: tuple[int, int] | None = None
+    date: int
+    is_fast: bool
+    locator: tuple[int, int]
     """Two checksums from which a single changed input can be identified (shoal/guest/inputs.py)."""
 
     @classmethod
@@ -43,14 +43,10 @@ class ReplayId:
             raise ValueError(f'"{text}" is no replay id: copy it from the command that the run has printed')
         output, hashes, date, mode, plain, weighted = found.groups()
         inputs = dict(zip(INPUTS, re.findall("." * INPUT_DIGITS, hashes), strict=True))
-        if date is None:
-            return cls(output, inputs)
         return cls(output, inputs, int(date, 16), mode == "1", (int(plain, 16), int(weighted, 16)))
 
     def __str__(self) -> str:
         text = f"{self.output[:RUN_DIGITS]}-{''.join(self.inputs[name][:INPUT_DIGITS] for name in INPUTS)}"
-        if self.date is None or self.locator is None:
-            return text
         return f"{text}-{self.date:08x}{self.is_fast:d}{self.locator[0]:08x}{self.locator[1]:08x}"
 
     def changed_inputs(self, inputs: Mapping[str, str]) -> list[str]:
@@ -108,12 +104,10 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
             return ""
         earlier = ReplayId.parse(wanted)
         changed = [*named] or [INPUTS[name] for name in earlier.changed_inputs(self.inputs)]
-        if earlier.date is not None and earlier.is_fast != (self.mode == "fast"):
+        if earlier.is_fast != (self.mode == "fast"):
             changed.append(f"the kernel's mode, which is the {self.mode} mode here")
         if not changed and earlier.date != self.date:
             changed.append("the guest's date")
         if changed:
             return f"this is no replay of {wanted}. What has changed: {'; '.join(changed)}"
         return f"this is no replay of {wanted}, though no input has changed: is it the same seed?"
-
-    difference = describe_replay_mismatch  # its name before 0.5.0

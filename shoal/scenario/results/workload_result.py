@@ -76,8 +76,6 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
             self.phase,
         )
 
-    judged = to_judge_operation  # its name before 0.5.0
-
 
 class UnavailabilityPeriod(msgspec.Struct, frozen=True, kw_only=True):
     """A time in which clients tried to write, or to read, and none succeeded."""
@@ -102,14 +100,12 @@ class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
     """For a cycle, from each transaction to the next: the kind of dependency, its key, and a sentence."""
 
     @classmethod
-    def of(cls, anomaly: Anomaly, levels: str | Sequence[str] = (), *, level: str = "") -> AnomalyResult:
+    def of(cls, anomaly: Anomaly, levels: Sequence[str]) -> AnomalyResult:
         """Convert an isolation anomaly into its report form, noting whether any of ``levels`` forbids it."""
-        levels = level or levels  # before 0.5.0, the argument was a single level
-        claimed = (levels,) if isinstance(levels, str) else levels
         return cls(
             name=anomaly.name,
             sentence=anomaly.sentence,
-            is_forbidden=any(level_forbids_anomaly(name, anomaly.name) for name in claimed),
+            is_forbidden=any(level_forbids_anomaly(name, anomaly.name) for name in levels),
             transactions=tuple(
                 (describe_client_and_time(operation), tuple(describe_transaction_steps(operation)))
                 for operation in anomaly.operations

@@ -17,9 +17,7 @@ MEMORY = Path("/dev/shm")  # noqa: S108 - the names below are new each time
 PREFIX = "shoal-sim-"
 PROGRAM_USER = 61_000
 """The UID and GID that programs run as when root runs the simulation. It owns no other files."""
-_NAME = re.compile(rf"{PREFIX}(\d+)-.+")
-LOCKED = "locked"
-"""The marker file of a directory that is locked while in use. Up to Shoal 0.3.0, only the PID shows use."""
+_NAME = re.compile(rf"{PREFIX}\d+-.+")
 _locks: dict[Path, int] = {}
 """The file descriptor that locks each directory of this process."""
 
@@ -40,11 +38,10 @@ def create_locked_temp_folder() -> Path:
         try:
             _locks[folder] = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
             fcntl.flock(_locks[folder], fcntl.LOCK_EX)
-            (folder / LOCKED).touch()
+            folder.chmod(0o711)  # programs run as another user, who must traverse it
         except FileNotFoundError:  # another process has taken it for stale before it was locked
             remove(folder)
         else:
-            folder.chmod(0o711)  # programs run as another user, who must traverse it
             return folder
 
 
@@ -53,14 +50,13 @@ def _remove_if_stale(folder: Path) -> None:
 
     Raises OSError, for example if a running simulation still holds the directory's lock.
     """
-    if (made := _NAME.fullmatch(folder.name)) is None:
+    if not _NAME.fullmatch(folder.name):
         return
     lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
         if os.fstat(lock).st_uid == os.geteuid():
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            if (folder / LOCKED).exists() or not Path(f"/proc/{int(made[1])}").exists():
-                shutil.rmtree(folder, ignore_errors=True)
+            shutil.rmtree(folder, ignore_errors=True)
     finally:
         os.close(lock)
 

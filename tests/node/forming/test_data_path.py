@@ -157,8 +157,8 @@ def test_settings_without_an_effect_warn_in_docker_info_and_once_in_the_log() ->
 
 def test_a_member_at_another_port_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(world: World) -> None:
-        older = world.running_agent("node-2").formation.participation.data_path
-        monkeypatch.setattr(older, "bind_swarm_port", lambda *_: None)  # earlier releases ignore the port
+        stubborn = world.running_agent("node-2").formation.participation.data_path
+        monkeypatch.setattr(stubborn, "bind_swarm_port", lambda *_: None)
         await form(world, DataPathPort=7789)
         await settle(world)
         assert "overlays do not reach node-2: the data path port there is not 7789" in await warnings(world)

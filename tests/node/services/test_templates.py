@@ -213,7 +213,7 @@ def test_the_labels_and_options_of_a_volume_are_expanded() -> None:
 
 
 def test_a_label_as_a_field_works_with_a_warning_if_the_service_has_it() -> None:
-    """Docker refuses it, but earlier releases of Shoal expanded it."""
+    """Docker refuses it, but stored services and recordings can have it."""
 
     async def scenario(world: World) -> None:
         template = container(Env=["ZONE={{.Service.Labels.zone}}"])

@@ -47,10 +47,10 @@ def test_all_changes_since_a_run_of_this_user_are_named():
     assert inputs.inputs_changed_since_run(now, id_of(files)) == ["edited", "added (new)", "removed (gone)"]
 
 
-def test_an_id_of_an_earlier_release_is_compared_by_groups():
+def test_an_id_names_the_group_of_a_change_that_it_cannot_locate():
     hashes = inputs.hashes_by_input_group([])
     run = GuestRun(id=str(id_of({})), fingerprint="", output="", inputs=hashes, calls=0, date=1)
-    earlier = "0" * 12 + "-ffff" + hashes["shoal"][:4] * 4
+    earlier = run.id[:13] + "ffff" + run.id[17:]
     assert run.describe_replay_mismatch(earlier).endswith("What has changed: the guest kernel")
 
 

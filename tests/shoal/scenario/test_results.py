@@ -65,7 +65,6 @@ RUN = GuestRun(id=str(ORIGINAL), fingerprint="", output="", inputs=dict(ORIGINAL
     [
         ({"is_fast": False}, "What has changed: the kernel's mode, which is the fast mode here"),
         ({"date": 2}, "What has changed: the guest's date"),
-        ({"date": None}, "What has changed: the guest's date"),
         ({"output": "1" * 12}, "is it the same seed?"),
     ],
 )

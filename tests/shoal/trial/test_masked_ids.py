@@ -90,7 +90,7 @@ def test_a_password_in_the_name_of_a_service_leaves_ids_that_are_accepted(name, 
 
 
 @pytest.mark.parametrize("callee", ["wombats-db", "<secret:DB_PASSWORD>-db"])
-def test_an_id_of_an_earlier_release_is_accepted_with_or_without_its_secret(callee):
+def test_a_broad_id_is_accepted_with_or_without_its_secret(callee):
     project = with_store("wombats-db", "wombats")
     result = project.tried("*lose reply to RPUSH", accepted=(f"unsafe-retry:web:{callee}:RPUSH",))
     assert result.verdict.word == "passed"

@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from shoal.node.model.delays import DelayTotals
+from shoal.node.model.flows import FlowCounts, FlowTotals
 from shoal.node.model.overview import HostOverview, Overview, PortOverview
 from shoal.report.run_page import run_page_data
 from shoal.scenario.files.load import parse
@@ -123,15 +124,18 @@ def test_lateness_is_told_and_an_unmeasured_time_is_no_zero(tmp_path: Path) -> N
     recording = RunRecording()
     recorder = NodeStateRecorder(recording.journal, Sampling(1.0))
     shown = HostOverview(ports=(PortOverview(number=80, owner=EVIL, target=80),))
+    uncounted = FlowCounts(switchboard=FlowTotals(since=0.0), is_partial=True)
     for second in range(10):
         recorder.advance_time(second)
         late_s = 1.6 if second > 4 else 0.0
-        # One host delays the packets, and the other delivers them. Neither counts, like an earlier release.
+        # One host delays the packets, and the other delivers them. The fast path counts for neither.
         for node, delays in (
             ("a", DelayTotals(delay_s=0.2)),
             ("b", DelayTotals(delivered=100, late_s=late_s)),
         ):
-            recorder.record_polled_state(node, Overview(host=shown, recent_delays=delays), ())
+            recorder.record_polled_state(
+                node, Overview(host=shown, recent_delays=delays, flows=uncounted), ()
+            )
     text = "title: Late\nlasts: 1s"
     with report_of(tmp_path, text, recording, play(parse(text), 0).result) as page:
         lateness = page.get_by_role("status", name="Lateness")

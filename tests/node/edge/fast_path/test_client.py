@@ -16,6 +16,9 @@ from shoal.node.edge.fast_path.client import FastPathClient, FastPathConnection
 from shoal.node.edge.keeper import messages
 from tests.support.waiting import TIMEOUT_S
 
+GREETING = {"number": 1, "lacking": "", "has_ways": False, "limit": "this kernel is old"}
+IDLE_METER = Mock(is_counting=lambda: False)
+
 
 def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
     monkeypatch: pytest.MonkeyPatch,
@@ -31,8 +34,8 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
 
     async def scenario() -> None:
         files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
-        connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
-        direct = FastPathClient(connection, policy, wires, Counters(), lost.append, Mock())
+        connection = FastPathConnection(near, GREETING, files)
+        direct = FastPathClient(connection, policy, wires, Counters(), lost.append, IDLE_METER)
         for _ in range(2000):  # as when connections come and go; far more than the socket holds
             assert not lost
             wires.noticed()
@@ -65,8 +68,8 @@ def test_only_a_new_pair_waits_for_the_rest_after_a_response(
 
     async def scenario() -> None:
         files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
-        connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
-        direct = FastPathClient(connection, policy, wires, Counters(), Mock(), Mock())
+        connection = FastPathConnection(near, GREETING, files)
+        direct = FastPathClient(connection, policy, wires, Counters(), Mock(), IDLE_METER)
         direct.send_forwarding_request_now()
         assert messages.receive(far)[0] == {"number": 1}
         if is_fault:

@@ -63,16 +63,16 @@ async def test_the_queue_has_a_limit_and_what_it_loses_is_counted(ends: SimpleNa
     assert (taken - 10) * LARGEST.segments < len(ends.lost) < taken * LARGEST.segments
 
 
-async def test_an_older_release_gets_wire_frames_also_in_place_of_a_newer_one(ends: SimpleNamespace) -> None:
+async def test_a_plain_udp_socket_in_place_of_a_node_gets_wire_frames(ends: SimpleNamespace) -> None:
     assert ends.send(SMALL)
     await until(lambda: ends.heard)
     ends.two.close()
-    with socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as older:
-        older.bind((ends.there, ends.port))
+    with socket.socket(type=socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as plain:
+        plain.bind((ends.there, ends.port))
         await until(lambda: ends.send(SMALL))
         for datagram in cut(SMALL):
             assert (
-                await asyncio.wait_for(asyncio.get_running_loop().sock_recv(older, 65_535), TIMEOUT_S)
+                await asyncio.wait_for(asyncio.get_running_loop().sock_recv(plain, 65_535), TIMEOUT_S)
                 == datagram
             )
 

@@ -64,13 +64,12 @@ def test_a_packet_that_is_not_seen_to_arrive_has_a_gap():
     assert follow(SENT, TWIN).gaps() == ["the packet was last seen at tunnel app of node-1"]
 
 
-@pytest.mark.parametrize(("segment", "gap"), [("app", "Shoal does not record"), ("", "an older Shoal")])
-def test_a_translation_without_a_record_is_a_gap(segment, gap):
-    came = batch(at("transmit", "probe eth0", segment), at("deliver", "host docker0", segment))
-    left = batch(at("transmit", "host eth0", segment), frame=ping("192.168.65.2"))
+def test_a_translation_without_a_record_is_a_gap():
+    came = batch(at("transmit", "probe eth0"), at("deliver", "host docker0"))
+    left = batch(at("transmit", "host eth0"), frame=ping("192.168.65.2"))
     connection = follow(("node-1", came), ("node-1", left))
     assert len(connection.request) == 2
-    assert gap in connection.gaps()[0]
+    assert "Shoal does not record" in connection.gaps()[0]
 
 
 def test_a_container_that_routes_is_passed():
@@ -160,10 +159,3 @@ def test_a_flooded_packet_is_not_lost_with_the_copy_for_a_bystander(end, is_lost
         format_path(PacketPath(tuple(way), True, reasons=tuple(explain_hop(hop, {}) for hop in way)))
     )
     assert ("DROPPED" in told, "to every host" in told) == (is_lost, not is_lost)
-
-
-@pytest.mark.parametrize(("ttl", "gaps"), [(64, 0), (63, 1)])
-def test_a_ping_that_an_older_host_answers_itself_is_complete(ttl, gaps):
-    asked = seen(echo(), "transmit probe eth0", "deliver host docker0", network="")
-    told = seen(echo(is_back=True, ttl=ttl), "transmit host docker0", "deliver probe eth0", network="")
-    assert len(follow(("node-1", asked), ("node-1", told)).gaps()) == gaps

@@ -2,13 +2,12 @@
 
 import json
 import re
-from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.scenario.incidents.incident import HERE, Incident, incident, names
+from shoal.scenario.incidents.incident import Incident, incident, names
 from shoal.simulator.play import play
 from tests.support.choice import one_in, sampled
 
@@ -60,24 +59,7 @@ def test_the_command_plays_both_forms_and_says_what_to_do_next() -> None:
     fixed = CliRunner().invoke(
         shoal, ["incident", "run", "address-exhaustion", "--fixed", "--json"], standalone_mode=False
     )
-    assert json.loads(fixed.output)["as_told"] is True
-
-
-def test_the_old_flag_and_json_fields_still_work() -> None:
-    words = ["incident", "run", "address-exhaustion", "--mended", "--json"]
-    fields = json.loads(CliRunner().invoke(shoal, words).output)
-    assert [fields[key] for key in ("fixed", "mended", "as_expected", "as_told", "passed")] == [True] * 5
-    assert "--mended" not in CliRunner().invoke(shoal, ["incident", "run", "--help"]).output
-
-
-def test_a_file_with_the_old_keys_still_opens(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    expected = incident("stale-dns")
-    text = (HERE / "stale-dns.yaml").read_text()
-    old = text.replace("\nfix:", "\nmend:").replace("\nfixed:", "\nmended:")
-    assert old.count("\nmend") == 2
-    (tmp_path / "stale-dns.yaml").write_text(old)
-    monkeypatch.setattr("shoal.scenario.incidents.incident.HERE", tmp_path)
-    assert incident("stale-dns").page == expected.page
+    assert [json.loads(fixed.output)[key] for key in ("fixed", "as_expected", "passed")] == [True] * 3
 
 
 def test_a_real_cluster_has_no_seeds() -> None:

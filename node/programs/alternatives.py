@@ -1,4 +1,4 @@
-"""Suggests alternatives to stub programs, such as curl, that only earlier releases of Shoal had."""
+"""Suggests alternatives to common programs that have no stub, such as wget for curl."""
 
 _REAL = "under `shoal up`, the image nicolaka/netshoot has the real one"
 _SCRIPT = "use a script in the image python"
@@ -36,14 +36,11 @@ SHELL_INSTEAD = {
     "trap": _SCRIPT,
     "unset": "use NAME=",
 }
-"""Commands that were built into the shell."""
+"""Commands that a real shell has built in."""
 
 
-def hint_for_removed_stub(command: str) -> str:
-    """Return advice to append to a "not found" error if the command's stub was removed from Shoal.
-
-    The advice names an alternative, such as wget for curl. For any other command, return "".
-    """
+def advice_for_missing_stub(command: str) -> str:
+    """Return the alternative to a command, to append to its "not found" error; "" if none is known."""
     name = command.rpartition("/")[2]
     if name in INSTEAD:
         return f": there is no stub for {name}: {INSTEAD[name]}; {_REAL}"
