@@ -257,10 +257,6 @@ def delete(name: str) -> bool:
     return True
 
 
-stop = delete
-"""The former name of ``delete``. The function that keeps the data is ``halt``."""
-
-
 @ignore_interrupts()
 def _delete_claimed(name: str) -> None:
     directory = cluster_directory_path(name)

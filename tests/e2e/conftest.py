@@ -10,7 +10,7 @@ import pytest
 
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.imitations import without_imitation_warning
 from tests.support.waiting import TIMEOUT_S
@@ -47,7 +47,7 @@ def cluster(lab_home: Path) -> Iterator[Cluster]:
     """Three nodes, shared by the tests of the run: each test uses names of its own."""
     started = start(ClusterOptions(name="e2e", plugin_timeout_s=2.0), lambda _: None)
     yield started
-    stop("e2e")
+    delete("e2e")
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.e2e.test_trace import shoal
 from tests.support.addresses import free_port
 from tests.support.waiting import wait_until
@@ -94,4 +94,4 @@ def port_cluster(name, docker_at, tasks):
     try:
         yield PortCluster(cluster, docker_at, tasks)
     finally:
-        stop(name)
+        delete(name)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
@@ -84,7 +84,7 @@ def ask(lab_home: Path, docker_at: Docker) -> Iterator[Ask]:
             wait_until(lambda way=way: attempt(way, 1), why=f"{way} does not answer")
         yield lambda way, size: json.loads(attempt(way, size))
     finally:
-        stop(NAME)
+        delete(NAME)
 
 
 @pytest.mark.parametrize("way", WAYS)

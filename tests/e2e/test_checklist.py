@@ -13,7 +13,7 @@ import pytest
 
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import TIMEOUT_S
@@ -30,7 +30,7 @@ def alone(lab_home: Path) -> Iterator[Path]:
     """The socket of a fresh node that belongs to no swarm."""
     single = start(ClusterOptions(name="check-alone", nodes=1, swarm=False), lambda _: None)
     yield single.node_by_name(N1).config.socket_path
-    stop("check-alone")
+    delete("check-alone")
 
 
 def address(docker: Docker, where: object, name: str, network: str) -> str:
@@ -171,7 +171,7 @@ def test_line_10_an_overlay_s_mtu_hardware_address_and_identifier(lab_home: Path
         options = json.loads(docker_at(socket, "network", "inspect", "first").out)[0]["Options"]
         assert options["com.docker.network.driver.overlay.vxlanid_list"] == "4097"
     finally:
-        stop("check-fresh")
+        delete("check-fresh")
 
 
 def test_line_13_with_the_tunnel_cut_names_resolve_and_traffic_does_not(

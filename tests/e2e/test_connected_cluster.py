@@ -46,7 +46,7 @@ def near(lab_home):
         with connected_to(NEAR):
             yield cluster
     finally:
-        lifecycle.stop(NEAR)
+        lifecycle.delete(NEAR)
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import yaml
 
 import shoal
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.testbed.play import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S
@@ -37,7 +37,7 @@ time.sleep(1000)
 def cluster(lab_home: Path) -> Iterator[None]:
     start(ClusterOptions(name=NAME, nodes=1, broker=""), lambda _: None)
     yield
-    stop(NAME)
+    delete(NAME)
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 from scapy.utils import PcapNgReader
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.processes import send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
@@ -80,7 +80,7 @@ def pair(lab_home: Path, docker_at: Docker) -> Iterator[Cluster]:
         assert docker_at(first_socket, *run, "dt-from", "python", "python", "-c", SEND).code == 0
         yield cluster
     finally:
-        stop(NAME)
+        delete(NAME)
 
 
 def frames(stage: str) -> int:

@@ -12,7 +12,7 @@ import pytest
 
 import shoal
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
@@ -62,7 +62,7 @@ print("ready", flush=True); time.sleep(1000)
 def host(lab_home: Path) -> Iterator[Path]:
     start(ClusterOptions(name=NAME, nodes=1, broker=""), lambda _: None)
     yield require_running_cluster(NAME).node_by_name("node-1").config.directory
-    stop(NAME)
+    delete(NAME)
 
 
 @pytest.fixture(params=["local", "connected"])

@@ -12,7 +12,7 @@ import pytest
 
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.choice import one_in
@@ -61,8 +61,8 @@ def others(lab_home: Path) -> Iterator[Nodes]:
         engine.request_json("POST", "/networks/create", {"Name": f"e-many{number}"})
     manager, worker = (pair.node_by_name(name).config.socket_path for name in ("node-1", "node-2"))
     yield {"manager": manager, "worker": worker, "alone": alone}
-    stop("e2e-alone")
-    stop("e2e-pair")
+    delete("e2e-alone")
+    delete("e2e-pair")
 
 
 @pytest.fixture(scope="module")

@@ -39,7 +39,7 @@ def own(lab_home):
     """A cluster whose hosts may be killed."""
     options = lifecycle.ClusterOptions(name="followed", nodes=2, temporary=True, broker="")
     yield lifecycle.start(options, lambda _: None)
-    lifecycle.stop("followed")
+    lifecycle.delete("followed")
 
 
 def texts(container):

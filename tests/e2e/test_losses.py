@@ -13,7 +13,7 @@ from shoal.cli.main import shoal as cli
 from shoal.cluster.connections import etcdctl_path_and_environment
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import restart, start, stop
+from shoal.cluster.lifecycle import delete, restart, start
 from shoal.cluster.processes import wait_for_exit
 from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.waiting import TIMEOUT_S, wait_until
@@ -28,7 +28,7 @@ def lossy(lab_home: Path) -> Iterator[Cluster]:
     """Three nodes that may be broken."""
     start(ClusterOptions(name=NAME), lambda _: None)
     yield require_running_cluster(NAME)
-    stop(NAME)
+    delete(NAME)
 
 
 def engine(node: str) -> EngineClient:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart, start, stop
+from shoal.cluster.lifecycle import delete, kill_pause_or_resume_node, restart, start
 from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.linux.syscalls import join_session_keyring
 from tests.e2e.conftest import Docker, Done
@@ -29,7 +29,7 @@ def own_cluster(lab_home: Path) -> Iterator[Cluster]:
     """Two nodes, started in a session with keys of its own."""
     join_session_keyring()
     yield start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
-    stop(NAME)
+    delete(NAME)
 
 
 @pytest.fixture
@@ -139,5 +139,5 @@ def test_a_stopped_cluster_leaves_no_file_of_its_containers(on: On) -> None:
     on("node-2", "run", "--name", "files", "host", "sh", "-c", "mkdir -m 700 /a; touch /a/b; chown -R 33 /a")
     kill_pause_or_resume_node(NAME, "node-2", "kill")
     directory = require_running_cluster(NAME).directory
-    stop(NAME)
+    delete(NAME)
     assert not directory.exists()

@@ -32,7 +32,7 @@ CONVERGED = "verify: Service {} converged"
 def swarm(lab_home: object) -> Iterator[Cluster]:
     """Three managers. A node is down one second after its lease has ended."""
     yield lifecycle.start(ClusterOptions(name=NAME, settings={"node_down_after_s": "1"}), lambda _: None)
-    lifecycle.stop(NAME)
+    lifecycle.delete(NAME)
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from scapy.layers.inet import TCP
 from scapy.utils import PcapNgReader
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
@@ -165,7 +165,7 @@ def hosts(lab_home: Path, docker_at: Docker) -> Iterator[Hosts]:
         made.docker(1, "network", "create", "-d", "overlay", "--attachable", "app")
         yield made
     finally:
-        stop(NAME)
+        delete(NAME)
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from shoal.cluster.lifecycle import stop
+from shoal.cluster.lifecycle import delete
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import cluster_directory_path, load
 from tests.support.waiting import TIMEOUT_S
@@ -35,7 +35,7 @@ def shoal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[object]:
         patch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("shoal")))
         yield run
         for name in ("one", "two", "standing"):
-            stop(name)
+            delete(name)
 
 
 @pytest.fixture(scope="module")

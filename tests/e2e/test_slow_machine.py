@@ -8,7 +8,7 @@ import pytest
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import kill_pause_or_resume_node, start, stop
+from shoal.cluster.lifecycle import delete, kill_pause_or_resume_node, start
 from shoal.cluster.processes import send_signal
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.machine import timeouts
@@ -67,7 +67,7 @@ def test_ready_hosts_have_joined_and_only_a_fault_ends_a_lease(lab_home, tmp_pat
     try:
         asyncio.run(play())
     finally:
-        stop(cluster.name)
+        delete(cluster.name)
 
 
 def test_a_keeper_that_starts_too_late_is_refused_and_not_replaced_by_stubs(tmp_path, monkeypatch):

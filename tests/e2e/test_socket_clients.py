@@ -19,7 +19,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.support.debian import cache
 from tests.support.waiting import wait_until
 
@@ -90,7 +90,7 @@ def manager(lab_home, tmp_path_factory):
         ClusterOptions(name="socket-clients", nodes=2, managers=1, settings=settings), lambda _: None
     )
     yield started.node_by_name("node-1").config.socket_path
-    stop("socket-clients")
+    delete("socket-clients")
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ def own(lab_home):
     yield lifecycle.start(
         lifecycle.ClusterOptions(name=NAME, nodes=4, temporary=True, broker=""), lambda _: None
     )
-    lifecycle.stop(NAME)
+    lifecycle.delete(NAME)
 
 
 def test_a_scenario_keeps_the_project_whole_and_restores_the_cluster(own, tmp_path):

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import send_supervisor_command, start, stop
+from shoal.cluster.lifecycle import delete, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
 from shoal.cluster.testbed import play
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.long
 @pytest.fixture
 def three(lab_home: Path) -> Iterator[Cluster]:
     yield start(ClusterOptions(name="members", nodes=1, etcd_members=3), lambda _: None)
-    stop("members")
+    delete("members")
 
 
 def test_one_member_of_three_is_lost_and_comes_back_and_changes_go_on(three: Cluster) -> None:
@@ -84,5 +84,5 @@ def test_the_only_member_is_not_lost_and_strange_numbers_are_refused(cluster: Cl
 def test_down_ends_every_member(three: Cluster) -> None:
     assert three.supervisor is not None
     os.kill(three.supervisor.pid, signal.SIGKILL)
-    stop("members")
+    delete("members")
     assert not any(is_process_alive(member) for member in three.etcd)

@@ -10,7 +10,7 @@ from scapy.layers.inet import IP, TCP
 from scapy.utils import PcapNgReader
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
@@ -62,7 +62,7 @@ def hosts(lab_home: Path) -> Iterator[Cluster]:
     try:
         yield start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
     finally:
-        stop(NAME)
+        delete(NAME)
 
 
 def run(*arguments: str) -> str:

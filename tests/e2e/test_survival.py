@@ -14,7 +14,7 @@ import pytest
 
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import restart, send_supervisor_command, start, stop
+from shoal.cluster.lifecycle import delete, restart, send_supervisor_command, start
 from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import ClusterError
@@ -47,7 +47,7 @@ def broken(lab_home: Path) -> Iterator[Broken]:
     swarm.run("node-1", "web", "app", port=PORT)
     swarm.run("node-2", "probe", "app")
     yield swarm
-    stop("survival")
+    delete("survival")
 
 
 def traffic_goes_on(swarm: Broken) -> bool:
@@ -118,7 +118,7 @@ def test_without_its_supervisor_a_cluster_works_on_and_goes_without_a_trace(brok
     os.kill(dead.pid, signal.SIGKILL)
     os.kill(frozen.pid, signal.SIGSTOP)
     os.kill(store.pid, signal.SIGKILL)
-    assert stop(broken.name)
+    assert delete(broken.name)
     assert list(find_cluster_processes(cluster.directory)) == []
     assert not cluster.directory.exists()
 
@@ -160,4 +160,4 @@ def test_the_clock_of_the_machine_jumps_by_an_hour_and_back(
         assert "store.away" not in logs
         assert "Traceback" not in (swarm.cluster.directory / "supervisor.log").read_text()
     finally:
-        stop("jumping")
+        delete("jumping")

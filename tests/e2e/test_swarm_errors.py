@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.e2e.conftest import Docker
 from tests.e2e.overheard import Overheard, overheard
 from tests.support.imitations import without_imitation_warning
@@ -62,8 +62,8 @@ def places(lab_home: Path, docker_at: Docker, tmp_path_factory: pytest.TempPathF
             name: open_sockets.enter_context(overheard(directory / name, entry.config.socket_path))
             for name, entry in nodes.items()
         }
-    stop("e2e-outside")
-    stop("e2e-typing")
+    delete("e2e-outside")
+    delete("e2e-typing")
 
 
 @pytest.mark.parametrize("row", TABLE, ids=lambda row: f"{row['on']}: {row['docker']}")

@@ -17,7 +17,7 @@ import yaml
 
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
@@ -37,7 +37,7 @@ Message = tuple[str, dict[str, Any]]
 def watched(lab_home: Path) -> Iterator[Cluster]:
     """Three nodes, and the broker that they bring along."""
     yield start(ClusterOptions(name=NAME), lambda _: None)
-    stop(NAME)
+    delete(NAME)
 
 
 class Subscriber:
@@ -229,11 +229,11 @@ async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_lea
         start(ClusterOptions(name="guest", block=87, nodes=1, insecure=True), lambda _: None)
         assert "node-1 node.ready" in shoal("events", "--name", "guest")
         assert require_running_cluster("guest").broker_process is None
-        stop("guest")
+        delete("guest")
         assert broker.process is not None
         assert broker.process.poll() is None
     finally:
-        stop("guest")
+        delete("guest")
         broker.kill()
 
 
@@ -243,7 +243,7 @@ def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, 
         assert "node-1 node.ready" in shoal("events", "--name", "guest")
         assert require_running_cluster("guest").broker_process is None
     finally:
-        stop("guest")
+        delete("guest")
 
 
 def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(lab_home: Path) -> None:
@@ -257,7 +257,7 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
     assert "node.ready" in shoal("events", "--name", "brief")
     broker = require_running_cluster("brief").broker_process
     assert is_process_alive(broker)
-    stop("brief")
+    delete("brief")
     assert not is_process_alive(broker)
 
 

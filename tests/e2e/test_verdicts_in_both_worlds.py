@@ -7,7 +7,7 @@ import pytest
 
 import shoal
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
+from shoal.cluster.lifecycle import delete, start
 from tests.verdicts.ways import WAYS, check, of_json, of_junit, of_page, typed
 
 pytestmark = pytest.mark.usefixtures("real")
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.usefixtures("real")
 def own(lab_home):
     """A cluster that no other test has used: its names are free, and its invariants hold."""
     yield start(ClusterOptions(name="verdicts", nodes=2, broker=""), lambda _: None).name
-    stop("verdicts")
+    delete("verdicts")
 
 
 MEMBER = '''

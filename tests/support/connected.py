@@ -15,4 +15,4 @@ def connected_to(name):
         asyncio.run(connect(far, cluster.etcd_endpoints, cluster.certificate_directory / BENCH))
         yield far
     finally:
-        lifecycle.stop(far)
+        lifecycle.delete(far)

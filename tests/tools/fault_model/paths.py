@@ -62,7 +62,7 @@ def explore(path: str, cases: Iterable[Case], show: Callable[[str], None] = lamb
             asyncio.run(play_on_one_swarm(cluster, waiting, report, show, has_fast_path=path == "fast-path"))
             assert path == "fast-path" or _frames(cluster)["direct"] == 0, "the fast path was not off"
         finally:
-            lifecycle.stop(cluster.name)
+            lifecycle.delete(cluster.name)
     return report
 
 

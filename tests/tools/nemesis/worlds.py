@@ -68,4 +68,4 @@ async def live(
                 shutil.copyfile(log, kept)
         return history
     finally:
-        lifecycle.stop(name)
+        lifecycle.delete(name)
