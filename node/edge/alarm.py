@@ -5,7 +5,6 @@ only ends that wait. The loop then finds its own timer due, and runs it.
 """
 
 import asyncio
-import ctypes
 import heapq
 import os
 import time
@@ -19,11 +18,6 @@ WAKING_S = 0.00012
 """About how long a sleeping process needs from an alarm to its callback."""
 SPINS_MAX = 4000
 
-_ABSOLUTE = 1
-_libc = ctypes.CDLL(None, use_errno=True)
-_Setting = ctypes.c_long * 4
-"""struct itimerspec: the interval and the first expiry, each in seconds and nanoseconds."""
-
 
 class EventLoopAlarm:
     """Wakes an event loop at exact times of time.monotonic(), with a timerfd that the loop watches."""
@@ -33,12 +27,9 @@ class EventLoopAlarm:
 
         The timerfd is closed when the loop is garbage-collected.
         """
-        self._fd: int = _libc.timerfd_create(time.CLOCK_MONOTONIC, os.O_NONBLOCK | os.O_CLOEXEC)
-        if self._fd < 0:
-            raise OSError(ctypes.get_errno(), f"cannot create a timerfd: {os.strerror(ctypes.get_errno())}")
+        self._fd = os.timerfd_create(time.CLOCK_MONOTONIC, flags=os.TFD_NONBLOCK | os.TFD_CLOEXEC)
         weakref.finalize(self, os.close, self._fd)
         self._times: list[float] = []
-        self._setting = _Setting()
         loop.add_reader(self._fd, self._on_expiry)
 
     def wake_at_time(self, when: float) -> None:
@@ -64,8 +55,7 @@ class EventLoopAlarm:
 
         This also clears an earlier expiry, so the descriptor is no longer readable.
         """
-        self._setting[2], self._setting[3] = int(when), int(when % 1 * 1e9)
-        _libc.timerfd_settime(self._fd, _ABSOLUTE, self._setting, None)
+        os.timerfd_settime(self._fd, flags=os.TFD_TIMER_ABSTIME, initial=when)
 
 
 _alarms: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, EventLoopAlarm] = weakref.WeakKeyDictionary()

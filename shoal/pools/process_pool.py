@@ -69,7 +69,7 @@ def play_seeds[Outcome](
         finally:
             for processor in assign_cpus(workers):  # blocked until now, so no submit reused an idle worker
                 free.put(processor)
-    members = list(pool._processes.values())  # only Python 3.14 has terminate_workers
+    members = list(pool._processes.values())  # after terminate_workers, shutdown would not wait for them
     try:
         yield from play_in_seed_order(
             pool, partial(_play_unless_over, play), chain(first, later), workers * AHEAD, on_wait

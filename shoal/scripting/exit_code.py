@@ -36,7 +36,7 @@ class _AfterExitHandlers:
 
 def _replace_exit_code_zero() -> None:
     """Let a forked child finish Python's shutdown, and exit with the child's code, or with 1 instead of 0."""
-    # Python 3.12 refuses os.fork during shutdown. PyDLL also holds the GIL, which stops daemon threads.
+    # Python refuses os.fork during shutdown. PyDLL also holds the GIL, which stops daemon threads.
     libc = ctypes.PyDLL(None)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # if the script ignores it, the child leaves no status
     child = libc.fork()

@@ -20,12 +20,10 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from contextvars import Context
 from heapq import heappop, heappush
-from typing import Any, TypeVarTuple
+from typing import Any
 
 from shoal.node.interfaces import Timer
 from shoal.simulator.task_owner import NodeTaskContext, node_task_context_of
-
-Arguments = TypeVarTuple("Arguments")
 
 EPOCH_S = 1_767_225_600.0
 """The date at virtual time 0: 2026-01-01T00:00:00Z, the same in every run."""
@@ -78,7 +76,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         """Return the virtual seconds since the start of the loop."""
         return self._virtual_now
 
-    def call_at(
+    def call_at[*Arguments](
         self,
         when: float,
         callback: Callable[[*Arguments], object],
@@ -127,7 +125,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
 
     # -- frozen nodes -----------------------------------------------------------------------------
 
-    def call_soon(
+    def call_soon[*Arguments](
         self,
         callback: Callable[[*Arguments], object],
         *args: *Arguments,
@@ -244,7 +242,7 @@ class VirtualClock:
             timer.cancel()
             raise
 
-    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+    def call_at[*Arguments](self, when: float, callback: Callable[[], None]) -> Timer:
         """Schedule ``callback`` for the virtual time ``when``, and return a timer that can be cancelled."""
         return self._loop.call_at(when, callback)
 
@@ -258,7 +256,7 @@ class NodeClock(VirtualClock):
         super().__init__(loop)
         self._owner = owner
 
-    def call_at(self, when: float, callback: Callable[[], None]) -> Timer:
+    def call_at[*Arguments](self, when: float, callback: Callable[[], None]) -> Timer:
         return _NodeTimer(self._loop, self._owner, when, callback)
 
 

@@ -10,6 +10,7 @@ import random
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from types import TracebackType
 from typing import Any
@@ -156,8 +157,7 @@ class World:
 
     async def __aenter__(self) -> World:
         at_once = STARTED_AT_ONCE if len(self.hosts) > LARGE else 1
-        for first in range(0, len(self.hosts), at_once):
-            some = list(self.hosts)[first : first + at_once]
+        for some in batched(list(self.hosts), at_once, strict=False):
             await asyncio.gather(*(self.start(name) for name in some))
         return self
 
@@ -328,7 +328,8 @@ class World:
 
 def _log_unhandled_exception(log: EventLog, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
     """Log an unhandled exception as a node.bug event, as a live node does."""
-    callback_context = getattr(context.get("handle"), "_context", None)  # get_context needs Python 3.12
+    handle = context.get("handle")
+    callback_context = None if handle is None else handle.get_context()
     log.emit(
         node_task_context_of(callback_context).name or WORLD, "node.bug", exception_event_fields(context)
     )

@@ -2,6 +2,7 @@
 
 import socket
 from collections.abc import Iterable, Iterator
+from itertools import batched
 
 from ..keeper.nftables import NftCommandRunner
 
@@ -27,9 +28,8 @@ def nft_map_update_commands(verb: str, name: str, listed: Iterable[str]) -> Iter
 
     ``verb`` is "add" or "delete". ``name`` is the table's name followed by the map's name.
     """
-    elements_list = list(listed)
-    for first in range(0, len(elements_list), ELEMENTS_MAX):
-        yield f"{verb} element {name} {{ {', '.join(elements_list[first : first + ELEMENTS_MAX])} }}"
+    for some in batched(listed, ELEMENTS_MAX, strict=False):
+        yield f"{verb} element {name} {{ {', '.join(some)} }}"
 
 
 def interface_exists(interface: int) -> bool:

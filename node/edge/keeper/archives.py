@@ -202,7 +202,7 @@ def unpack(path: str, archive: IO[bytes], user: str = "") -> None:
     if isinstance(archive, io.BufferedReader) and not archive.peek(1):
         return
     with tarfile.open(fileobj=archive, mode="r|*") as tar:
-        tar.extraction_filter = lambda entry, _: entry  # else Python 3.14 changes owners and refuses links
+        tar.extraction_filter = tarfile.fully_trusted_filter  # the chroot confines it; owners and links stay
         for entry in (member for member in tar if not member.isdev()):
             entry.name = os.path.normpath(entry.name.lstrip("/"))
             entry.linkname = entry.linkname.lstrip("/") if entry.islnk() else entry.linkname

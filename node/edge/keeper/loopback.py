@@ -18,8 +18,7 @@ DIVERTED, RETURNED = 0x53480001, 0x53480002
 """The marks of a packet on its way to the node, and on its way back."""
 BUFFER_BYTES = 4 << 20
 """Frames wait here for the node. The kernel caps it at net.core.rmem_max, and TCP resends what overflows."""
-_ALL_PROTOCOLS, _SO_ATTACH_FILTER = 0x0003, 26
-"""ETH_P_ALL and SO_ATTACH_FILTER, which Python 3.11 does not define."""
+_SO_ATTACH_FILTER = 26
 _RULES = f"""
 table inet shoal_loopback {{
   chain output {{
@@ -59,7 +58,7 @@ def divert_tcp() -> list[int]:
         described = struct.pack("HP", len(_FILTER), ctypes.addressof(program))
         tap.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, described)
         tap.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
-        tap.bind(("lo", _ALL_PROTOCOLS))
+        tap.bind(("lo", socket.ETH_P_ALL))
         senders = [opened.enter_context(_open_sender(socket.AF_INET))]
         with contextlib.suppress(OSError):  # a kernel without IPv6
             senders.append(opened.enter_context(_open_sender(socket.AF_INET6)))

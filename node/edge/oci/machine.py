@@ -56,6 +56,6 @@ class MachineProperties:
 
 def _hard_limit(name: str) -> int:
     """Return this process's hard rlimit, such as "nofile"; RLIM_INFINITY if Python does not know the name."""
-    # A Python that was built against an old C library lacks RLIMIT_RTTIME, as conda-forge's 3.11.0 does.
+    # The module lacks some, such as RLIMIT_LOCKS.
     number = getattr(resource, f"RLIMIT_{name.upper()}", None)
     return resource.RLIM_INFINITY if number is None else resource.getrlimit(number)[1]

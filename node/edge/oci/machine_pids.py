@@ -6,6 +6,7 @@ The keeper has a PID namespace of its own, so its numbers name other processes o
 import contextlib
 import os
 from collections.abc import Sequence
+from itertools import batched
 from pathlib import Path
 
 from shoal.linux.root_advice import IN_IMAGE
@@ -30,9 +31,9 @@ def take_machine_pid(keeper_pid: int, pidfd: int | None) -> int:
 async def find_machine_pids(keeper: KeeperClient, pids: Sequence[int]) -> dict[int, int]:
     """Map PIDs of the keeper's namespace to those of the machine. Raises KeeperError."""
     found = {pid: take_machine_pid(pid, None) for pid in pids}
-    for first in range(0, len(pids), FILES_MAX):
+    for some in batched(pids, FILES_MAX, strict=False):
         living, pidfds = await keeper.call_with_descriptors(
-            ProgramRequestHandlers.open_pidfds, (), ANSWER_S, [*pids[first : first + FILES_MAX]]
+            ProgramRequestHandlers.open_pidfds, (), ANSWER_S, list(some)
         )
         found |= {pid: take_machine_pid(pid, pidfd) for pid, pidfd in zip(living, pidfds, strict=False)}
     return found

@@ -46,7 +46,7 @@ def _is_local_address(family: int, address: str) -> bool:
         except OSError as error:
             return error.errno != errno.EADDRNOTAVAIL
     # With ip_nonlocal_bind, Linux binds to any address.
-    return not hasattr(socket, "AF_NETLINK") or _route_type(family, address) != _RTN_UNICAST
+    return _route_type(family, address) != _RTN_UNICAST
 
 
 def _route_type(family: int, address: str) -> int:

@@ -19,7 +19,6 @@ CLOSE_S = 0.00005
 """A datagram that follows the previous one by more than this is sent at once, unless others are queued."""
 
 # Values of Linux that Python's socket module does not name.
-_SOL_UDP = 17
 _UDP_SEGMENT = 103
 
 _REFUSED = frozenset(
@@ -110,7 +109,9 @@ def _send_together(sender: socket.socket, address: Address, batch: bytes | memor
     if len(batch) <= size:
         return 0 if send(sender, address, batch) else 1
     try:
-        sender.sendmsg((batch,), ((_SOL_UDP, _UDP_SEGMENT, size.to_bytes(2, sys.byteorder)),), 0, address)
+        sender.sendmsg(
+            (batch,), ((socket.SOL_UDP, _UDP_SEGMENT, size.to_bytes(2, sys.byteorder)),), 0, address
+        )
     except OSError:  # too long for the path, or an old kernel: one by one it may work
         datagrams = (batch[begin : begin + size] for begin in range(0, len(batch), size))
         return sum(not send(sender, address, datagram) for datagram in datagrams)

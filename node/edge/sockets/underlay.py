@@ -58,7 +58,6 @@ _SENDER_ATTEMPTS = 16
 # Values of Linux that Python's socket module does not name.
 _IP_MTU_DISCOVER = 10
 _IP_PMTUDISC_DONT = 0
-_SOL_UDP = 17
 _UDP_GRO = 104
 _SO_MEMINFO = 55
 _MEMINFO = struct.Struct("9I")
@@ -246,7 +245,7 @@ def _open_udp_socket(address: str, port: int) -> socket.socket:
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER_BYTES)
         opened.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
         with suppress(OSError):  # Linux before 5.0 has no UDP_GRO
-            opened.setsockopt(_SOL_UDP, _UDP_GRO, 1)
+            opened.setsockopt(socket.SOL_UDP, _UDP_GRO, 1)
         opened.setsockopt(socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_DONT)
         opened.bind((address, port))
     except BaseException:

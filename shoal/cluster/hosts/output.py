@@ -34,7 +34,7 @@ def _new_follower_path(folder: Path) -> Path:
 def listen_for_call_reports(directory: Path, opened: ExitStack) -> socket.socket:
     """Open a socket to which a node reports calls, until ``opened`` closes. Raises OSError."""
     path = _new_follower_path(directory / FOLLOWERS)
-    # From Python 3.13 on, an asyncio server looks its address up again when it closes.
+    # An asyncio server looks its address up again when it closes.
     address = opened.enter_context(short_socket_path(path))
     listening = opened.enter_context(
         socket.create_server(address, family=socket.AF_UNIX, backlog=socket.SOMAXCONN)

@@ -12,7 +12,6 @@ from pathlib import Path
 
 from .reporter import PIPE_VARIABLE
 
-CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWPID = 0x0002_0000, 0x1000_0000, 0x2000_0000
 FORWARDED = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2)
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -38,7 +37,7 @@ def confine(plan: str) -> None:
     ``plan`` is a JSON file. It names the folder that becomes "private", and those that are "hidden".
     """
     folders, place = json.loads(Path(plan).read_text()), os.getcwd()
-    _unshare(CLONE_NEWPID)
+    _unshare(os.CLONE_NEWPID)
     for folder in folders["hidden"]:
         _mount("tmpfs", folder, "")
     changes = folders["hidden"][0]
@@ -68,7 +67,7 @@ def confine(plan: str) -> None:
 def _unshare(kinds: int) -> None:
     """Enter a new user and mount namespace, and those of ``kinds``, with the same ids."""
     user, group = os.geteuid(), os.getegid()
-    _check(_libc.unshare(CLONE_NEWUSER | CLONE_NEWNS | kinds), "unshare")
+    os.unshare(os.CLONE_NEWUSER | os.CLONE_NEWNS | kinds)
     Path("/proc/self/setgroups").write_text("deny")
     Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
     Path("/proc/self/gid_map").write_text(f"{group} {group} 1")

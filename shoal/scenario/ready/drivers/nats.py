@@ -4,6 +4,7 @@ import asyncio
 import json
 import socket
 from collections.abc import Coroutine, Sequence
+from itertools import batched
 from typing import Any
 
 from nats import errors
@@ -133,10 +134,8 @@ class NatsSession(Session):
             return listed
         # The index of subjects outlives a message whose checksum is wrong.
         fetched: list[int] = []
-        for first in range(0, len(listed), FETCH_BATCH):
-            queries = [
-                {"last_by_subj": f"{store}.{number}"} for number in listed[first : first + FETCH_BATCH]
-            ]
+        for numbers in batched(listed, FETCH_BATCH, strict=False):
+            queries = [{"last_by_subj": f"{store}.{number}"} for number in numbers]
             replies = self._request_all(f"$JS.API.STREAM.MSG.GET.{store}", queries, NO_MESSAGE)
             fetched += [self._parse_message(reply) for reply in replies if reply is not None]
         return tuple(fetched)
