@@ -98,10 +98,20 @@ def _host_and_port_constraint(example: str, *, or_socket: bool = False) -> Setti
     return SettingConstraint(f"HOST:PORT such as {example}{further}, or nothing", holds)
 
 
-def parse_size_in_bytes(size: int | str) -> int:
-    """Parse a size such as "4G" into bytes, using powers of 1,024 as Docker does. Return 0 if invalid."""
+def parse_size_in_bytes(size: int | str, base: int = 1024) -> int:
+    """Parse a size such as "4G" or "1.5 MiB", as Docker does. A "k" is ``base`` bytes. Raises ValueError."""
     found = _SIZE.fullmatch(str(size))
-    return int(float(found[1]) * 1024 ** " kmgt".index((found[2] or " ").lower())) if found else 0
+    if found is None:
+        raise ValueError(f"invalid size: '{size}'")
+    factor: int = base ** " kmgt".index((found[2] or " ").lower())
+    return int(float(found[1]) * factor)
+
+
+def _is_valid_memory(size: int | str) -> bool:
+    try:
+        return 4 << 20 <= parse_size_in_bytes(size) <= 1 << 50
+    except ValueError:
+        return False
 
 
 def _are_valid_generic_resources(texts: Sequence[str]) -> bool:
@@ -166,10 +176,7 @@ EXPECTED: Mapping[str, SettingConstraint] = {
     "join": _host_and_port_constraint("10.0.0.1:2378"),
     "role": _choice_constraint("manager", "worker"),
     "cpus": _range_constraint(1, 4096, ""),
-    "memory": SettingConstraint(
-        "a size between 4M and 1024T, such as 4G",
-        lambda size: 4 << 20 <= parse_size_in_bytes(size) <= 1 << 50,
-    ),
+    "memory": SettingConstraint("a size between 4M and 1024T, such as 4G", _is_valid_memory),
     "generic_resources": SettingConstraint(
         'a list with one count or different names for each kind, such as ["ssd=3", "gpu=a", "gpu=b"]',
         _are_valid_generic_resources,

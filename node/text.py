@@ -1,4 +1,9 @@
-"""Decodes users' text files, whatever encoding and line endings their editor has used."""
+"""Decodes users' text files, whatever encoding and line endings their editor has used.
+
+Libraries that guess encodings need more text than a title or a name. Even if it may choose only among our
+encodings, charset-normalizer reads "title: Телугу" in UTF-8 as Windows-1252, and "Zoë" in Windows-1252 as
+UTF-16. chardet refuses many short files, and garbles those that mix two encodings.
+"""
 
 import codecs
 import re

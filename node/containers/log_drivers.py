@@ -6,7 +6,6 @@
 Sources: moby daemon/logger/factory.go, jsonfilelog/jsonfilelog.go, local/local.go.
 """
 
-import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -18,6 +17,7 @@ from ..errors import Failed, InvalidParameter
 from ..model.container import ContainerRecord
 from ..model.output import Output
 from ..runtime.console import LogRotation
+from ..settings import parse_size_in_bytes
 
 DEFAULT = "json-file"
 NONE = "none"
@@ -28,8 +28,6 @@ _OPTIONS: Mapping[str, tuple[str, ...]] = {
 }
 DRIVERS = tuple(_OPTIONS)
 """The supported log drivers, as `docker info` lists them."""
-_SIZE = re.compile(r"(\d{1,12}(?:\.\d{1,9})?) ?([kKmMgG]?)[bB]?")
-_UNITS = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
 _UNKNOWN = {
     DEFAULT: "unknown log opt '{}' for json-file log driver",
     "local": "unknown log opt '{}' for log driver local",
@@ -69,7 +67,7 @@ def parse_log_rotation(host_config: Mapping[str, Any]) -> LogRotation | None:
     """
     options = host_config.get("LogConfig", {}).get("Config", {})
     try:
-        size = _parse_size(options["max-size"]) if options.get("max-size") else 0
+        size = _parse_max_size(options["max-size"]) if options.get("max-size") else 0
         files = parse_int(options.get("max-file", "1"))
         if files < 1:
             raise ValueError("max-file cannot be less than 1")
@@ -95,14 +93,12 @@ def _json_line_size(line: Output) -> int:
     return len(text) + len(line.time) + len('{"log":,"stream":"stdout","time":""}\n')
 
 
-def _parse_size(text: str) -> int:
-    """Parse a size such as "10m" into bytes. Raises ValueError."""
-    match = _SIZE.fullmatch(text)
-    if match is None:
-        raise ValueError(f"invalid size: '{text}'")
-    if float(match[1]) == 0:
+def _parse_max_size(text: str) -> int:
+    """Parse the option max-size, in which Docker's "k" is 1,000 bytes. Raises ValueError."""
+    size = parse_size_in_bytes(text, base=1000)
+    if size == 0:
         raise ValueError("max-size must be a positive number")
-    return int(float(match[1]) * _UNITS[match[2].lower()])
+    return size
 
 
 def check_log_readable(container: ContainerRecord) -> None:

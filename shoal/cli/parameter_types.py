@@ -9,6 +9,7 @@ from click.shell_completion import CompletionItem
 from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
 from shoal.node.model.times import parse_duration
+from shoal.node.settings import parse_size_in_bytes
 from shoal.scenario.schema import values
 lazy from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
@@ -57,7 +58,7 @@ SPAN = QuantityParam("time", parse_duration, "write a number and a unit, as in 5
 """A duration whose unit is required, because people often mean milliseconds by a bare number."""
 FRACTION = QuantityParam("fraction", _parse_fraction, "write 10% or 0.1, above 0 and at most 100%")
 BANDWIDTH = QuantityParam("bandwidth", values.parse_bandwidth, values.BANDWIDTH_HINT)
-BYTES = QuantityParam("number of bytes", values.parse_bytes, values.BYTES_HINT)
+BYTES = QuantityParam("number of bytes", parse_size_in_bytes, values.BYTES_HINT)
 
 
 class _TabCompletedNameParam(ParamType):

@@ -10,6 +10,7 @@ import msgspec
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Finding, Line, Verdict
 from shoal.maelstrom.schedules.schedule import Action
+from shoal.scenario.results.traffic_figures import percentile
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
@@ -154,7 +155,7 @@ def run_log_of(operations: Sequence[Operation], verdict: Verdict) -> tuple[Line,
 
 def format_percentiles(times: Sequence[float]) -> str:
     """Format the median, 95th percentile and maximum of ``times``, which are sorted and in seconds."""
-    median, most = times[len(times) // 2], times[min(len(times) - 1, len(times) * 95 // 100)]
+    median, most = percentile(times, 50), percentile(times, 95)
     return ", ".join(
         f"{name} {1000 * time:,.0f} ms"
         for name, time in (("median", median), ("95%", most), ("longest", times[-1]))

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from shoal.report.markup import Content, SafeHtml, document, section, table, tag
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.result import Result, SwarmRecoveryMeasurement
+from shoal.scenario.results.traffic_figures import percentile
 from shoal.scenario.schema.model import Scenario
 
 MEASURES = (("tables", "tables_s"), ("names", "names_s"), ("all reachable", "after_s"))
@@ -31,11 +32,9 @@ class RecoveryTimes:
     never: int
     """Number of seeds that did not recover in time."""
 
-    def quantile(self, fraction: float) -> float:
-        """Return a quantile of the recovery times in seconds (0.5 is the median); NaN without data."""
-        if not self.seconds:
-            return math.nan
-        return self.seconds[max(0, math.ceil(fraction * len(self.seconds)) - 1)]
+    def percentile(self, percent: int) -> float:
+        """Return a percentile of the recovery times in seconds; NaN without data."""
+        return percentile(self.seconds, percent) if self.seconds else math.nan
 
 
 def collect_recovery_times(results: Sequence[Result]) -> list[RecoveryTimes]:
@@ -72,8 +71,8 @@ def times_as_json(all_measured: Sequence[RecoveryTimes]) -> list[dict[str, objec
             **(
                 {
                     "min_s": times.seconds[0],
-                    "median_s": times.quantile(0.5),
-                    "p90_s": times.quantile(0.9),
+                    "median_s": times.percentile(50),
+                    "p90_s": times.percentile(90),
                     "max_s": times.seconds[-1],
                     "all_s": times.seconds,
                 }
@@ -94,7 +93,7 @@ def recovery_time_table_rows(all_measured: Sequence[RecoveryTimes]) -> list[tupl
         (
             times.what if times.measure == MEASURES[0][0] else "",
             times.measure,
-            *(_format_duration(times.quantile(fraction)) for fraction in (0.0, 0.5, 0.9, 1.0)),
+            *(_format_duration(times.percentile(percent)) for percent in (0, 50, 90, 100)),
             str(times.never),
         )
         for times in all_measured

@@ -16,6 +16,19 @@ def test_every_way_to_save_gives_the_same_text(encoding, line_end):
     assert decode_text(TEXT.replace("\n", line_end).encode(encoding)) == TEXT
 
 
+@pytest.mark.parametrize(
+    ("text", "encoding"),
+    [
+        ("title: Телугу\nnodes: 3\n", "utf-8"),
+        ("Zoë\n", "cp1252"),
+        ("title: 5 €\n", "cp1252"),
+        ("ÄÖÜ", "cp1252"),
+    ],
+)
+def test_a_short_file_is_read_right(text, encoding):
+    assert decode_text(text.encode(encoding)) == text
+
+
 def test_a_carriage_return_within_a_line_stays():
     assert decode_text(b"set -e\ntr -d '\r'\n") == "set -e\ntr -d '\r'\n"
     assert decode_text(b"") == ""

@@ -13,6 +13,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+lazy import aiohttp
+
 from shoal.cluster.live.etcd_binary import EtcdFailed as EtcdFailed
 from shoal.cluster.live.etcd_binary import choose_etcd_binary
 from shoal.cluster.live.etcd_binary import find_binary as find_binary
@@ -27,7 +29,6 @@ STOP_S = 1.0
 LOG_LINES_SHOWN = 5
 HEALTH = "/health?exclude=NOSPACE"
 """A full etcd counts as ready, because its clients make room (kvstore/etcd_space.py)."""
-HEALTH_BYTES_MAX = 4096
 QUOTA_BYTES = 2 << 30
 """The size at which etcd's database is full. This is etcd's default."""
 SPARE_BYTES = 16 << 20
@@ -233,17 +234,12 @@ def check_port_free(address: str, port: int) -> None:
 
 async def is_healthy(member: EtcdMember) -> bool:
     """Return whether the member reports that it is healthy, which means that it can commit."""
+    url = f"{member.url_scheme}://{member.client_endpoint}{HEALTH}"
     try:
-        async with timeouts.timeout(1.0):
-            reader, writer = await asyncio.open_connection(
-                member.address, member.client_port, ssl=_ssl_context(member)
-            )
-            try:
-                writer.write(f"GET {HEALTH} HTTP/1.0\r\nHost: {member.client_endpoint}\r\n\r\n".encode())
-                return b'"health":"true"' in await reader.read(HEALTH_BYTES_MAX)
-            finally:
-                writer.close()
-    except OSError, TimeoutError:
+        request = aiohttp.request("GET", url, ssl=_ssl_context(member) or True)
+        async with timeouts.timeout(1.0), request as answer:
+            return b'"health":"true"' in await answer.read()
+    except OSError, TimeoutError, aiohttp.ClientError:
         return False
 
 

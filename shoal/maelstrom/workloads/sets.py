@@ -15,6 +15,7 @@ from shoal.maelstrom.workloads.workload import (
     Workload,
     require_response_field,
 )
+from shoal.scenario.results.traffic_figures import percentile
 
 
 class GSetWorkload(Workload):
@@ -98,7 +99,7 @@ def _measure_propagation(operations: Sequence[Operation]) -> VerdictWithStatisti
     times = sorted(max(0.0, last_absent[key] - at) for key, at in known.items())
     if not times:
         return VerdictWithStatistics()
-    half, most = times[len(times) // 2], times[min(len(times) - 1, len(times) * 95 // 100)]
+    half, most = percentile(times, 50), percentile(times, 95)
     text = f"median {half:.2f} s, 95% {most:.2f} s, longest {times[-1]:.2f} s"
     return VerdictWithStatistics(
         figures={"until all reads show a value": text}, measures={"spread_s": times[-1]}

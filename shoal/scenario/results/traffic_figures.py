@@ -86,7 +86,7 @@ class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):
 
 def percentile(ordered: Sequence[float], percent: Fraction | int) -> float:
     """Return a percentile of the sorted values, using the nearest-rank method (no interpolation)."""
-    return ordered[math.ceil(Fraction(percent) * len(ordered) / 100) - 1]
+    return ordered[max(0, math.ceil(Fraction(percent) * len(ordered) / 100) - 1)]
 
 
 def compute_request_statistics(samples: Sequence[Sample]) -> RequestStatistics | None:

@@ -9,6 +9,7 @@ import msgspec
 
 from shoal.node.chaos.durations import span
 from shoal.node.errors import InvalidParameter
+from shoal.node.settings import parse_size_in_bytes
 from shoal.node.sites.links import build_impairments
 from shoal.node.topology import DELAY_S_MAX, SITE_NAME, SITES_MAX, Link, Topology
 from shoal.scenario.schema import values
@@ -185,7 +186,7 @@ def _link_fields_of(entry: ScenarioLink, key: Key) -> dict[str, Any]:
     for name, most_s in (("round_trip", 2 * DELAY_S_MAX), ("delay", DELAY_S_MAX), ("jitter", DELAY_S_MAX)):
         if (time := getattr(entry, name)) is not None and not 0 <= time <= most_s:
             raise InvalidSites((*key, name), f'"{name}" is 0ms to {span(most_s)}, not {span(time)}')
-    queue = read("queue", values.parse_bytes, values.BYTES_HINT)
+    queue = read("queue", parse_size_in_bytes, values.BYTES_HINT)
     fields = {
         "delay_s": entry.delay if entry.round_trip is None else entry.round_trip / 2,
         "jitter_s": entry.jitter,

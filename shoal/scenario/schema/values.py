@@ -8,9 +8,7 @@ BANDWIDTH_HINT = "write 512kbit, 10mbit or 1gbit"
 BYTES_HINT = "write 1400 or 256k"
 _PERCENT = re.compile(r"(\d+(?:\.\d+)?)%")
 _RATE = re.compile(r"(\d+(?:\.\d+)?)([kmg]?)(?:bit)?(?:/s)?", re.IGNORECASE | re.ASCII)
-_BYTES = re.compile(r"(\d{1,18})([km]?)b?", re.IGNORECASE | re.ASCII)
 _DECIMAL = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
-_BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
 
 
 class Seconds(float):
@@ -37,16 +35,7 @@ def parse_fraction(text: str) -> float:
 
 def parse_bandwidth(text: str) -> float:
     """Parse a rate such as "10mbit" into bits per second. Raises ValueError."""
-    return _parse_with_unit_prefix(_RATE, _DECIMAL, text)
-
-
-def parse_bytes(text: str) -> float:
-    """Parse a size such as "256k" into bytes. Raises ValueError."""
-    return _parse_with_unit_prefix(_BYTES, _BINARY, text)
-
-
-def _parse_with_unit_prefix(pattern: re.Pattern[str], prefixes: dict[str, int], text: str) -> float:
-    match = pattern.fullmatch(text)
-    if match is None:
+    rate = _RATE.fullmatch(text)
+    if rate is None:
         raise ValueError(text)
-    return float(match[1]) * prefixes[match[2].lower()]
+    return float(rate[1]) * _DECIMAL[rate[2].lower()]

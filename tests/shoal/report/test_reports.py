@@ -215,8 +215,8 @@ def test_quantiles_are_those_of_the_seeds_that_recovered() -> None:
         return Result(title="t", world="simulated", seed=0, recoveries=(recovered,))
 
     tables, names, reachable = collect_recovery_times([run(float(n)) for n in range(1, 11)] + [run(None)])
-    assert (tables.measure, tables.quantile(0.9), names.quantile(0.5)) == ("tables", 0.0, 0.5)
-    assert (reachable.never, reachable.quantile(0.5), reachable.quantile(0.9)) == (1, 5.0, 9.0)
+    assert (tables.measure, tables.percentile(90), names.percentile(50)) == ("tables", 0.0, 0.5)
+    assert (reachable.never, reachable.percentile(50), reachable.percentile(90)) == (1, 5.0, 9.0)
 
 
 @pytest.mark.long
