@@ -1,7 +1,7 @@
 """Names the release of Shoal that this process runs."""
 
 import functools
-from importlib import metadata
+lazy from importlib import metadata
 
 
 @functools.cache
