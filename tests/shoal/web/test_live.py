@@ -1,7 +1,6 @@
 """A person uses the page of a real cluster."""
 
 import re
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -26,7 +25,6 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
-IS_DRAWN = "text => document.querySelector('[data-host=node-2]').textContent.includes(text)"
 ECHO_REQUEST = """() => shoal.sparksAt === shoal.moment
   && shoal.sparks.drawn.find(({ packet: { value } }) => value.text.includes("echo request") && !value.lost)"""
 
@@ -40,18 +38,13 @@ def page(address: str, sh: Terminal) -> Iterator[Page]:
     sh("shoal chaos heal")
 
 
-@pytest.mark.alone
-def test_a_container_appears_within_a_second_and_is_gone_in_the_past(page: Page, sh: Terminal) -> None:
-    delays = []
+def test_a_new_container_appears_and_is_gone_in_the_past(page: Page, sh: Terminal) -> None:
+    """The benchmark live-page measures how soon it appears."""
     for number in range(3):
         sh(f"on node-2 run -d --name new-{number} alpine sleep 1000")
-        begun = time.monotonic()
-        page.wait_for_function(IS_DRAWN, arg=f"new-{number} 172")  # a locator polls in steps of up to 0.5 s
-        delays.append(time.monotonic() - begun)
         expect(
             host(page, "node-2").get_by_role("button", name=f"real container new-{number} 172")
         ).to_be_visible()
-    assert sorted(delays)[1] < 1
     slider = page.get_by_label("Moment")
     slider.drag_to(slider, source_position={"x": 600, "y": 10}, target_position={"x": 20, "y": 10})
     expect(page.get_by_role("banner")).to_contain_text("the past")
