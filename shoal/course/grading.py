@@ -31,7 +31,7 @@ from shoal.course.programs import prepare_programs
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
-from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
+from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, has_commands, parse_key_value_lines
 from shoal.course.submissions import write_files
 from shoal.guest.kernel.build import kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
@@ -119,8 +119,7 @@ def _grade_docker_commands(job: GradingJob, lab: Lab) -> Grading:
         check_marks = tuple(run_lab_checks(lab, answers, with_tries(examine, lab, job.seeds[0])))
         result = job.make_grade(lab, check_marks, *script.notes, remark=remark)
         gaps = tuple(gap.what for gap in simulation.testbed.gaps() if gap.may_cause_failure)
-    has_commands = any(line.partition(b"#")[0].strip() for line in job.files.get(SCRIPT, b"").splitlines())
-    return Grading(result, script.output, gaps, has_commands and not all(verdicts))
+    return Grading(result, script.output, gaps, has_commands(job.files) and not all(verdicts))
 
 
 def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None) -> Grading:

@@ -2,6 +2,7 @@
 
 import hashlib
 import unicodedata
+from collections.abc import Mapping
 
 from shoal.advice.suggestions import STUDENT_FILE
 from shoal.node.text import decode_text
@@ -71,3 +72,8 @@ def parse_key_value_lines(content: bytes) -> dict[str, str]:
         if colon and not key.startswith("#"):
             pairs[key.strip()] = value.strip().strip(QUOTES)[:VALUE_CHARACTERS_MAX]
     return pairs
+
+
+def has_commands(files: Mapping[str, bytes]) -> bool:
+    """Return whether a submission has an answer.sh with more than comments."""
+    return any(line.partition(b"#")[0].strip() for line in files.get(SCRIPT, b"").splitlines())

@@ -5,9 +5,11 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster import lifecycle
@@ -24,11 +26,13 @@ from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.checks.cluster_checks import check_condition_on_cluster, initial_cluster_state
+from shoal.course.checks.live_checks import with_marks_of_script, without_harm
 from shoal.course.checks.student_program import require_jails
 from shoal.course.checks.tries import with_tries
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.generated_files import replace_content, write_generated_files
 from shoal.course.grade import Examine, Grade, run_lab_checks
+from shoal.course.grading import grade
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.lab_clusters import is_cluster_of_seed, may_have_work
@@ -40,6 +44,7 @@ from shoal.course.students import (
     LANGUAGES,
     STUDENT,
     derive_student_seed,
+    has_commands,
     parse_key_value_lines,
     parse_student_file,
 )
@@ -251,8 +256,9 @@ class StudentLabFolder:
         """Grade the cluster that the student has set up by hand.
 
         A simulated cluster is first copied by replaying it, so that the checks do not change the original.
+        On a live cluster, answer.sh decides the checks that could destroy her work.
         """
-        lab, job = with_lab_folder(self.parsed_lab, self.source), self.create_grading_job()
+        lab, job = with_lab_folder(self.parsed_lab, self.source), self.create_grading_job(builds_kernel=False)
         if not is_cluster_of_seed(name, self.student_seed):
             raise LabError(
                 f'the cluster of this lab does not run: "{suggested_command("lab start", name)}" starts it'
@@ -274,11 +280,21 @@ class StudentLabFolder:
         with asyncio.Runner() as runner:
             testbed = runner.run(_live_testbed(name))
             try:
-                return grade_with(
-                    lambda condition: runner.run(check_condition_on_cluster(condition, testbed))
+                found = grade_with(
+                    without_harm(
+                        lambda condition: runner.run(check_condition_on_cluster(condition, testbed)), lab
+                    )
                 )
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
+        if not (found.needs_review and has_commands(job.files)):
+            return found
+        with suppress(LabError):  # this machine cannot run the script, as `shoal lab run` explains
+            marks = with_marks_of_script(found.marks, grade(job).marks)
+            names = ", ".join(f'"{mark.name}"' for mark in found.marks if mark.undecided)
+            note = f"answer.sh has run in a new cluster, to decide what yours leaves open: {names}."
+            found = replace(found, marks=marks, notes=(*found.notes, note))
+        return found
 
 
 def _take_local_images(name: str, lab: Lab, log: Callable[[str], None]) -> None:

@@ -4,7 +4,13 @@ import subprocess
 
 import pytest
 
+from shoal.course.checks.live_checks import without_harm
+from shoal.course.grade import ConditionOutcome
+from shoal.course.loading.load import built_in_labs, find, load
+from shoal.course.students import derive_student_seed
+from shoal.course.teacher.verify import solution_files
 from shoal.course.workplace import StudentLabFolder
+from shoal.judge.verdict import Verdict
 from tests.shoal.course.handing_in import GRADE
 from tests.shoal.course.small_lab import PROGRAM, write_lab
 from tests.support.terminal import terminal
@@ -46,6 +52,30 @@ def test_a_cluster_with_her_work_stays(tmp_path, docker_cli):
         finally:
             type_in("shoal down --name lab-03-ports")
         type_in(is_there)
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_the_checks_restart_nothing_in_her_live_cluster(tmp_path, docker_cli):
+    script = solution_files(find("2"), derive_student_seed("Ada", "02-bridge"))["answer.sh"].decode()
+    (tmp_path / "right.sh").write_text(script)
+    there = 'cd lab-02*; eval "$(shoal env node-1)"\n'
+    starts = there + "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -q)"
+    with terminal(tmp_path) as type_in:
+        type_in("shoal lab start 2 --as Ada --live")
+        type_in(there + script.replace("docker run", "docker run --rm"))
+        before = type_in(starts)
+        assert "4 of 5 points, undecided" in type_in(there + "! shoal lab check")
+        assert "5 of 5 points" in type_in(there + "cp ../right.sh answer.sh; shoal lab check")
+        assert type_in(starts) == before
+
+
+@pytest.mark.parametrize("folder", [*built_in_labs()[:8], *built_in_labs()[18:]], ids=lambda path: path.name)
+def test_a_live_check_spares_only_the_labs_that_stop_her_containers(folder):
+    lab = load(folder).parse_with_seed(0)
+    examine = without_harm(lambda _: ConditionOutcome(Verdict()), lab)
+    is_whole = all(examine(condition).verdict for condition in lab.all_check_conditions())
+    assert is_whole == (folder.name[:2] not in ("02", "04", "19"))
 
 
 @pytest.mark.slow
