@@ -29,6 +29,13 @@ cd "$(dirname "$0")/source"
 export PATH="/usr/local/bin:$PATH"
 rm -rf grades
 venv/bin/python -m shoal {words}
+# Gradescope has no undecided score. Without results, it records that the grader has failed, and not the
+# student. It tells her to contact the staff, and shows them this output.
+if ! grep -q '^  "score":' grades/*/results.json; then
+    echo "Shoal could not decide this grade. Review it, or grade the submission on your own machine."
+    cat grades/*/results.json
+    exit 1
+fi
 cp grades/*/results.json ../results/results.json
 """
 

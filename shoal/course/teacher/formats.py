@@ -31,8 +31,9 @@ def as_gradescope_json(grade: Grade) -> str:
     """Return a grade as Gradescope's results.json (gradescope/autograder_samples, docs/specs.md).
 
     All feedback is marked as plain text, never as HTML. An undecided check has neither a score nor a status.
-    Its grade has no total either, because Gradescope would record the undecided points as lost. Only points
-    that a submission may have forged are left out of a total, until the teacher awards them.
+    Its grade has no total either, because Gradescope would record the undecided points as lost. An autograder
+    then reports an error. Only points that the submission itself has put in doubt are left out of a total,
+    until the teacher awards them.
     """
     tests = [
         {

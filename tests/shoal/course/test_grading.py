@@ -4,6 +4,7 @@ import csv
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -150,3 +151,12 @@ def test_the_autograder_writes_its_results_where_gradescope_reads_them(tmp_path:
     write_files(answer("9", "Ada", "a counter that begins anew"), tmp_path / "submission")
     subprocess.run(["bash", tmp_path / "run_autograder"], check=True)
     assert json.loads((tmp_path / "results" / "results.json").read_text())["score"] == 4
+    (tmp_path / "results" / "results.json").unlink()
+    (tmp_path / "submission" / "main.py").rename(tmp_path / "submission" / "main.rs")
+    (tmp_path / "tools").mkdir()
+    for tool in ("dirname", "rm", "grep", "cat", "cp"):  # but no compiler
+        (tmp_path / "tools" / tool).symlink_to(shutil.which(tool))
+    script = (tmp_path / "run_autograder").read_text().replace("/usr/local/bin:$PATH", f"{tmp_path}/tools")
+    undecided = subprocess.run(["bash", "-c", script, tmp_path / "run"], capture_output=True, text=True)
+    assert (undecided.returncode, [*(tmp_path / "results").iterdir()]) == (1, [])
+    assert ("could not decide this grade" in undecided.stdout, "rustc" in undecided.stdout) == (True, True)
