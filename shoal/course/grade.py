@@ -30,7 +30,7 @@ class ConditionOutcome(NamedTuple):
     look: str = ""
     """The shell command that shows the packet at which the condition has failed."""
     is_suspect: bool = False
-    """Whether it is undecided because it passes only while submitted code can change the tests."""
+    """Whether it is undecided because it passes only with access to the tests, or with a lucky start."""
 
 
 def failed_condition_verdict(seen: str, subject: str = "") -> Verdict:
@@ -56,7 +56,7 @@ class LabCheckResult(msgspec.Struct, frozen=True):
     look: str = ""
     """The shell command that shows the lost or the wrongly delivered packet."""
     is_suspect: bool = False
-    """Whether it is undecided because it passes only while submitted code can change the tests."""
+    """Whether it is undecided because it passes only with access to the tests, or with a lucky start."""
 
     @property
     def points(self) -> int:

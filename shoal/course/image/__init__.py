@@ -5,6 +5,6 @@ teacher's tests, and each try of every other condition, start from that snapshot
 
 In the guest, in_guest.py builds and plays, and teacher_command.py runs the teacher's command. reporters/ run
 inside her Python, and results.py turns what they report into verdicts. work_folder.py lays out their files,
-and engine_proxy.py keeps those of the lab out of the student's images. If the tests have read a submitted
-program, they run a second time, with guarded_copies.py.
+and engine_proxy.py keeps those of the lab out of the student's images. repeated_tests.py runs the tests
+again: with guarded_copies.py if they have read a submitted program, and with slow_starts.py.
 """

@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 from shoal.course.guest.inside import PROGRAMS
+from shoal.course.image.slow_starts import ContainerStarts
 from shoal.course.image.work_folder import WorkFolder
 from shoal.node.edge.sockets.unix_socket import peer_pid
 
@@ -25,10 +26,10 @@ _UPGRADE = re.compile(rb"\r\nupgrade:", re.IGNORECASE)
 
 
 class EngineProxy:
-    """Forwards requests to the socket ``host``. It changes only which files builds and mounts get."""
+    """Forwards requests to the socket ``host``. It changes builds, mounts and the times of starts."""
 
-    def __init__(self, host: Path, folder: WorkFolder) -> None:
-        self._host, self._folder = host, folder
+    def __init__(self, host: Path, folder: WorkFolder, starts: ContainerStarts) -> None:
+        self._host, self._folder, self._starts = host, folder, starts
         self._latest_client: tuple[int, Path] | None = None
         self.commands: list[str] = []
         """The commands that the tests have given to containers."""
@@ -58,7 +59,7 @@ class EngineProxy:
         with suppress(OSError, EOFError, ValueError, asyncio.LimitOverrunError):
             while True:
                 head = await requests.readuntil(b"\r\n\r\n")
-                body = self._examine(
+                body = await self._examine(
                     head.split()[1].decode(), await _read_body(head, requests), is_docker=is_docker
                 )
                 fields = _CHUNKED.sub(b"", _LENGTH.sub(b"", head)).removesuffix(b"\r\n")
@@ -78,7 +79,7 @@ class EngineProxy:
             self._folder.opened_programs()  # what was read before now is not for this client's builds
         return program.parent == PROGRAMS
 
-    def _examine(self, target: str, body: bytes, *, is_docker: bool) -> bytes:
+    async def _examine(self, target: str, body: bytes, *, is_docker: bool) -> bytes:
         url = urlsplit(target)
         if url.path.endswith("/build"):
             dockerfile = parse_qs(url.query).get("dockerfile", ["Dockerfile"])[0]
@@ -89,28 +90,34 @@ class EngineProxy:
                 if len(self.commands) < COMMANDS_MAX:
                     self.commands.append(json.dumps([container.get("Entrypoint"), container.get("Cmd")]))
                 self._follow_mounts(container.get("HostConfig") or {})
+                if url.path.endswith("/create"):
+                    await self._starts.delay(container)
                 return json.dumps(container).encode()
+        if re.search(r"/containers/[^/]+/start$", url.path):
+            await self._starts.count()
         return body
 
     def _follow_mounts(self, settings: dict[str, Any]) -> None:
-        """Record a container's mounts, and give it the originals of the withheld programs in them."""
+        """Record a container's mounts, and cover those of their files that it gets from elsewhere."""
         binds, mounts = (
             [bind.split(":") for bind in settings.get("Binds") or ()],
             settings.get("Mounts") or [],
         )
         found = [(bind[0], bind[1], "ro" not in bind[-1].split(",")) for bind in binds if len(bind) > 1]
         found += [(mount.get("Source", ""), mount["Target"], not mount.get("ReadOnly")) for mount in mounts]
-        originals = {}
+        covers = {}
         for source, target, is_writable in found:
             if source.startswith("/"):
                 real = Path(os.path.realpath(source))
                 self.mounts[real] = is_writable or self.mounts.get(real, False)
-                for original, within in self._folder.originals_below(real):
-                    originals[Path(target, within)] = original
-        if originals:
-            kept = [":".join(bind) for bind in binds if len(bind) == 1 or Path(bind[1]) not in originals]
-            settings["Binds"] = kept + [f"{original}:{target}:ro" for target, original in originals.items()]
-            settings["Mounts"] = [mount for mount in mounts if Path(mount["Target"]) not in originals]
+                for cover, within in self._folder.covers_below(real):
+                    covers[Path(target, within)] = (
+                        f"{cover}:{Path(target, within)}:{'rw' if is_writable else 'ro'}"
+                    )
+        if covers:
+            kept = [":".join(bind) for bind in binds if len(bind) == 1 or Path(bind[1]) not in covers]
+            settings["Binds"] = [*kept, *covers.values()]
+            settings["Mounts"] = [mount for mount in mounts if Path(mount["Target"]) not in covers]
 
 
 async def _read_body(head: bytes, reader: asyncio.StreamReader) -> bytes:

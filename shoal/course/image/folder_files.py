@@ -27,6 +27,22 @@ def lab_files_for_tests(lab: Lab, files: Collection[str]) -> tuple[str, ...]:
     return tuple(name for name in files if name not in students)
 
 
+def secret_tests(lab: Lab, file: LabFile) -> tuple[str, ...]:
+    """Return the lab's programs that are tests, by their names or its command, and that no student gets."""
+    assert lab.tests is not None, "only tests have such files"
+    files, handed_out = dict(file.files), {content for _, content in file.starter}
+    words = _words_in([lab.tests.command.encode()])
+
+    def is_test(path: PurePosixPath) -> bool:
+        return bool({path.name, path.stem} & words) or any(map(_TEST_OR_TEXT.fullmatch, path.parts))
+
+    return tuple(
+        name
+        for name in lab_files_for_tests(lab, files)
+        if language_of(name, files[name]) and files[name] not in handed_out and is_test(PurePosixPath(name))
+    )
+
+
 def files_that_take_over(submitted: Collection[str], lab_files: Collection[str]) -> Iterator[str]:
     """Yield the submitted files that Python or pytest would run before the teacher's, or in their place."""
     modules = {PurePosixPath(name).with_suffix("") for name in lab_files if name.endswith(".py")}
@@ -68,17 +84,24 @@ def gaps_of_withheld_context(
         for name, content in submitted.items()
         if language_of(name, content) or "dockerfile" in name.lower()
     ]
-    own_words, command_words = _words_in(programs), _words_in([command.encode() for command in commands])
+    own_words = _words_in(programs)
     for path in map(PurePosixPath, sorted(withheld)):
         names = {path.name}
         if path.suffix == ".py":
             names.add(path.stem)
         is_needed = not (own_words.isdisjoint(names) or _TEST_OR_TEXT.fullmatch(path.name))
-        runners = ("pytest", "unittest") if path.suffix == ".py" else ()
-        if is_needed or not command_words.isdisjoint((*names, path.parts[0], *runners)):
+        if is_needed or is_run_by(commands, str(path)):
             what = f"an image of the submission does not get the lab's {path}"
             yield Gap("lacking", what, "the teacher can mount it, or copy it with docker cp")
             return
+
+
+def is_run_by(commands: Sequence[str], name: str) -> bool:
+    """Return whether the commands that the tests have given to containers ask for a file of the lab."""
+    path = PurePosixPath(name)
+    of_python = (path.stem, "pytest", "unittest") if path.suffix == ".py" else ()
+    words = _words_in([command.encode() for command in commands])
+    return not words.isdisjoint((path.name, path.parts[0], *of_python))
 
 
 def _words_in(texts: Sequence[bytes]) -> set[str]:

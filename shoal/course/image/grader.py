@@ -2,7 +2,7 @@
 
 import posixpath
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import islice
@@ -15,11 +15,12 @@ from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
 from shoal.course.guest.boot import prepare_boot
 from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
-from shoal.course.image.folder_files import gaps_of_replaced_files, lab_files_for_tests
+from shoal.course.image.folder_files import gaps_of_replaced_files, lab_files_for_tests, secret_tests
 from shoal.course.image.lab_secrets import secrets_of_lab
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
 from shoal.course.image.omissions import gaps_of_omissions
-from shoal.course.image.results import NAMES_SHOWN, verdict_for_test
+from shoal.course.image.repeated_tests import RepeatedTests
+from shoal.course.image.results import NAMES_SHOWN
 from shoal.course.job import GradingJob
 from shoal.course.lab import WHOLE_COMMAND, Condition
 from shoal.guest.machine import BootConfig, GuestMachine
@@ -45,6 +46,7 @@ class ImageGrader:
         self._lab, self._lab_files = job.lab_in_guest(job.seeds[0]), dict(job.file.files)
         self._secrets = secrets_of_lab(self._lab.tests.command if self._lab.tests else "", self._lab_files)
         self._machine: GuestMachine | None = None
+        self._test_runs = RepeatedTests(self._run_tests)
         self._has_shown_build_log = False
         self.last_log: tuple[str, ...] = ()
         """The last lines of the containers in the latest try."""
@@ -85,34 +87,18 @@ class ImageGrader:
         return self._outcome(checked.verdict, checked.why, self._gaps(checked.gaps), (), condition)
 
     def _outcome_of_test(self, condition: Condition) -> ConditionOutcome:
-        ended = self._tests_ended
-        if isinstance(ended, channel.GuestFailed):
-            return ConditionOutcome(Verdict(undecided=(str(ended),)))
-        verdict = verdict_for_test(condition.test, ended.cases, ended.problem)
+        try:
+            ended = self._test_runs.first()
+        except channel.GuestFailed as error:
+            return ConditionOutcome(Verdict(undecided=(str(error),)))
+        verdict, doubts = self._test_runs.judge(condition.test)
         subject = "The test command" if condition.test == WHOLE_COMMAND else f"The test {condition.test}"
         why = "" if condition.why else f"{subject} must pass."
-        gaps = [*self._gaps(ended.gaps), *self._gaps_of_tests]
-        doubts = (
-            list(self._doubts_about_pass(condition.test, ended)) if verdict and ended.opened_programs else []
-        )
-        outcome = self._outcome(verdict, why, [*gaps, *doubts], ended.troubles, condition)
+        gaps = [*self._gaps(ended.gaps), *self._gaps_of_tests, *doubts]
+        outcome = self._outcome(verdict, why, gaps, ended.troubles, condition)
         # If Shoal has had trouble, that may be why the test has not passed again.
         is_suspect = bool(doubts) and not ended.troubles and not any(gap.may_cause_failure for gap in doubts)
         return outcome._replace(is_suspect=is_suspect)
-
-    def _doubts_about_pass(self, test: str, ended: TestsEnded) -> Iterator[Gap]:
-        """Yield a gap unless a test also passes while no submitted program can touch it."""
-        guarded = self._guarded_tests_ended
-        if isinstance(guarded, channel.GuestFailed):
-            yield Gap("trouble", str(guarded))
-            return
-        yield from (Gap("trouble", trouble) for trouble in guarded.troubles)
-        yield from (gap for gap in guarded.gaps.certain if gap.prevents_pass)
-        if not (verdict := verdict_for_test(test, guarded.cases, guarded.problem)):
-            seen = verdict.findings[0].sentence if verdict.findings else verdict.undecided[0]
-            names = ", ".join(ended.opened_programs[:NAMES_SHOWN])
-            what = f"The test passes only while the submitted {names} could change the tests"
-            yield Gap("dropped", what, f"the teacher must read that code.\nWithout that access: {seen}")
 
     def _gaps(self, met: MetGaps, *, only_named: bool = False) -> tuple[Gap, ...]:
         job = self._job
@@ -163,26 +149,18 @@ class ImageGrader:
         self._show(self._secrets.mask_bytes(built.log))
         return built
 
-    @cached_property
-    def _tests_ended(self) -> TestsEnded | channel.GuestFailed:
-        ended = self._run_tests(is_guarded=False)
-        if isinstance(ended, TestsEnded):
+    def _run_tests(self, is_guarded: bool, start_delays_s: tuple[float, ...]) -> TestsEnded:
+        lab = self._lab
+        assert lab.tests is not None, "the loader refuses a test without a command"
+        count = sum(bool(condition.test) for condition in lab.all_check_conditions())
+        files, secret = lab_files_for_tests(lab, self._lab_files), secret_tests(lab, self._job.file)
+        # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
+        ended = self._play(
+            RunTests(lab.tests, files, secret, count, is_guarded, start_delays_s), 0, TestsEnded
+        )
+        if not (is_guarded or start_delays_s):
             self._show(self._secrets.mask_bytes(ended.output))
         return ended
-
-    @cached_property
-    def _guarded_tests_ended(self) -> TestsEnded | channel.GuestFailed:
-        return self._run_tests(is_guarded=True)
-
-    def _run_tests(self, *, is_guarded: bool) -> TestsEnded | channel.GuestFailed:
-        assert self._lab.tests is not None, "the loader refuses a test without a command"
-        count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
-        files = lab_files_for_tests(self._lab, self._lab_files)
-        try:
-            # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
-            return self._play(RunTests(self._lab.tests, files, count, is_guarded), 0, TestsEnded)
-        except channel.GuestFailed as error:
-            return error
 
     @cached_property
     def _guest(self) -> tuple[BootConfig, GuestSetup]:
@@ -191,10 +169,7 @@ class ImageGrader:
 
     def _boot_and_build(self) -> Built:
         boot, setup = self._guest
-        has_tries = any(
-            not (condition.test or condition.fact) for condition in self._lab.all_check_conditions()
-        )
-        takes_snapshot = has_tries and max_snapshots_fitting_in_memory(boot) > 0
+        takes_snapshot = max_snapshots_fitting_in_memory(boot) > 0
         self._machine = machine = GuestMachine(boot, takes_snapshot=takes_snapshot, cancelled=self._stop)
         machine.start()
         channel.hand_over(machine, f"{__package__}.in_guest", boot.shared)

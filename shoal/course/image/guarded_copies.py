@@ -18,8 +18,9 @@ OTHER_SUFFIXES = (
 OTHER_NAMES = ("makefile", "gnumakefile", "package.json", "pom.xml")
 _PYTHON_GUARD = """\
 if __import__("os").path.exists({plan!r}):
-    __import__("shoal_reporters.stand_in", fromlist=["_"]).stand_in(globals(), {path!r}, {plan!r})
+    __import__("shoal_reporters.stand_in", fromlist=["_"]).stand_in(lambda: 0, {path!r}, {plan!r})
 else:
+    __import__("linecache").cache[__file__] = 0, None, {lines!r}, __file__  # for tracebacks
     exec(compile({source!r}, __file__, "exec"))
 """
 _SHELL_GUARD = """\
@@ -50,7 +51,8 @@ def guarded_copy(path: str, content: bytes, plan: str, launcher: Sequence[str]) 
     """
     language = language_of(path, content)
     if language == "python":
-        guard = _PYTHON_GUARD.format(plan=plan, path=path, source=content)
+        lines = [line.decode(errors="replace") for line in content.splitlines(keepends=True)]
+        guard = _PYTHON_GUARD.format(plan=plan, path=path, source=content, lines=lines)
         return b"#!/usr/bin/env python3\n" + guard.encode()
     if language == "shell":
         guard = _SHELL_GUARD.format(

@@ -37,10 +37,14 @@ class RunTests:
     tests: LabTests
     files: tuple[str, ...]
     """The lab's files that are copied into the submission's folder first."""
+    secret: tuple[str, ...]
+    """Those of ``files`` that no feedback may show."""
     count: int
     """How many tests give points."""
     is_guarded: bool = False
     """Whether the submitted programs are replaced by guarded copies."""
+    start_delays_s: tuple[float, ...] = ()
+    """How late the programs of new containers start, in turn."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +58,10 @@ class TestsEnded:
     """Why tests may be missing."""
     opened_programs: tuple[str, ...]
     """The submitted programs that may have run with the permissions of the tests."""
+    exposed_tests: tuple[str, ...]
+    """The secret files that a container or a confined program has read, unasked by the tests."""
+    containers: int
+    """The most containers that have run side by side."""
     gaps: MetGaps
     troubles: tuple[str, ...]
 

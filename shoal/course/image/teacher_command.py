@@ -10,6 +10,7 @@ import sys
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path, PurePosixPath
 
 import msgspec
@@ -20,10 +21,11 @@ from shoal.course.guest.inside import HOSTS, LabGuest
 from shoal.course.guest.messages import TESTS_PYTHON
 from shoal.course.guest.old_python import gaps_of_old_python
 from shoal.course.image.engine_proxy import EngineProxy
-from shoal.course.image.folder_files import PYTEST_SETTINGS, gaps_of_withheld_context
+from shoal.course.image.folder_files import PYTEST_SETTINGS, gaps_of_withheld_context, is_run_by
 from shoal.course.image.messages import RunTests, TestsEnded
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 from shoal.course.image.results import CASES_MAX, TestCase, TestRecord
+from shoal.course.image.slow_starts import ContainerStarts
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
 from shoal.course.image.work_folder import NO_SETTINGS, WorkFolder
 from shoal.course.lab import WHOLE_COMMAND
@@ -75,7 +77,9 @@ class TestCommand:
         """Run the command, and return how each test has ended."""
         guest, loop = self._guest, asyncio.get_running_loop()
         self._prepare_files()
-        proxy = EngineProxy(HOSTS / f"{guest.testbed.node_names()[0]}.sock", self._folder)
+        node = guest.testbed.node_names()[0]
+        starts = ContainerStarts(partial(guest.testbed.request, node, "GET"), self._request.start_delays_s)
+        proxy = EngineProxy(HOSTS / f"{node}.sock", self._folder, starts)
         unroutable = _unroutable_packets()
         server = await proxy.listen(ENGINE)
         os.mkfifo(PIPE)
@@ -110,6 +114,8 @@ class TestCommand:
             tuple(cases),
             "\n".join([problem or self._describe_end(ended), *describe_deaths(errors)]),
             opened,
+            tuple(name for name in self._folder.read_tests() if not is_run_by(proxy.commands, name)),
+            starts.most_at_once,
             replace(gaps, certain=(*own_gaps, *gaps.certain, *guest.testbed.gaps())),
             (*(finding.sentence for finding in crashes.findings), *crashes.undecided, *lost),
         )

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
 
 from shoal.course.guest.inside import HOME, LabGuest, give_to_student
-from shoal.course.guest.messages import TESTS_PYTHON
+from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
 from shoal.course.image.build_contexts import SUBMITTED_AT, ContextFilter
 from shoal.course.image.folder_events import FolderEvents
 from shoal.course.image.folder_files import files_that_take_over
@@ -39,16 +39,21 @@ class WorkFolder:
         """The student's files that are still in the folder."""
         self._programs = [name for name, content in self.submitted.items() if language_of(name, content)]
         self._opened: set[str] = set()
+        self._secret = request.secret
+        """Her containers and confined programs get the copies in LAB_FOLDER, so that their reads show."""
         self._withheld: dict[str, bytes] = {}
         """The programs whose guarded copies do not work in a container."""
         originals = self._guard_programs() if request.is_guarded else {}
         for name in self.submitted:
             os.utime(self.path / name, (SUBMITTED_AT, SUBMITTED_AT))
         give_to_student(self.path)
+        give_to_student(LAB_FOLDER)
         self.contexts = ContextFilter(files, self._of_lab, originals)
         of_tests = [name for name, content in self._of_lab.items() if language_of(name, content)]
         self._changed_at = {name: self._change_time(name) for name in (*of_tests, *self._programs)}
         self._events = FolderEvents(self.path, self._programs)
+        self._copies_changed_at = {name: (LAB_FOLDER / name).stat().st_ctime_ns for name in self._secret}
+        self._events_of_copies = FolderEvents(LAB_FOLDER, self._secret)
 
     def _add_lab_files(self, submitted: Mapping[str, bytes]) -> None:
         """Copy the lab's files over the submission, and remove what could pass for them."""
@@ -66,7 +71,8 @@ class WorkFolder:
     def _guard_programs(self) -> dict[bytes, bytes]:
         """Replace the submitted programs by guarded copies. Return the originals by their copies."""
         hidden = ["/run", os.environ["SHOAL_HOME"]]  # both have the hosts' sockets
-        PLAN.write_text(json.dumps({"private": str(HOME), "hidden": hidden}))
+        covered = {str(self.path / name): str(LAB_FOLDER / name) for name in self._secret}
+        PLAN.write_text(json.dumps({"private": str(HOME), "hidden": hidden, "covered": covered}))
         originals = {}
         for name in self._programs:
             path, content = self.path / name, self.submitted[name]
@@ -91,11 +97,21 @@ class WorkFolder:
         }
         return tuple(sorted(self._opened))
 
-    def originals_below(self, source: Path) -> Iterator[tuple[Path, Path]]:
-        """Yield the withheld programs in a mount's source: each original, and its path within that source."""
-        for name in self._withheld:
-            if (self.path / name).is_relative_to(source):
-                yield ORIGINALS / name, (self.path / name).relative_to(source)
+    def read_tests(self) -> list[str]:
+        """Return the secret files that a container or a confined program has read."""
+        self._events_of_copies.update()
+        return sorted(self._events_of_copies.opens)
+
+    def covers_below(self, source: Path) -> Iterator[tuple[Path, Path]]:
+        """Yield each file that a mount of ``source`` gets from elsewhere, and its path within that mount.
+
+        These are the originals of the withheld programs, and the copies of secret files in a mounted folder.
+        """
+        for folder, names in ((ORIGINALS, self._withheld), (LAB_FOLDER, self._secret)):
+            for name in names:
+                path = self.path / name
+                if source in path.parents or (source == path and folder == ORIGINALS):
+                    yield folder / name, path.relative_to(source)
 
     def gaps_of_changed_tests(self, mounts: Mapping[Path, bool]) -> Iterator[Gap]:
         """Yield a gap if a program has changed, or a module has appeared, where a container could write."""
@@ -106,8 +122,10 @@ class WorkFolder:
         for name in sorted({*self._events.created, *present} - {*self._of_lab, *self.submitted}):
             if name.endswith((".py", ".pyc", ".so")) and "__pycache__" not in name:
                 changed.append(name)
-        for name in changed:
-            if any(map((self.path / name).is_relative_to, writable)):
-                what = f"a container may have written {name!a}, which the tests could run"
-                yield Gap("dropped", what, "the teacher can mount their folder read-only")
-                return
+        changed = [name for name in changed if any(map((self.path / name).is_relative_to, writable))]
+        for name, at in self._copies_changed_at.items():
+            if not (LAB_FOLDER / name).exists() or (LAB_FOLDER / name).stat().st_ctime_ns != at:
+                changed.append(name)
+        if changed:
+            what = f"a container may have written {changed[0]!a}, which the tests could run"
+            yield Gap("dropped", what, "the teacher can mount their folder read-only")

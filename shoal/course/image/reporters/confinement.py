@@ -12,6 +12,7 @@ from pathlib import Path
 
 from .reporter import PIPE_VARIABLE
 
+MS_BIND = 0x1000
 FORWARDED = (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2)
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -34,7 +35,8 @@ def main() -> None:
 def confine(plan: str) -> None:
     """Go on in a confined child, with which this process ends. Raises OSError.
 
-    ``plan`` is a JSON file. It names the folder that becomes "private", and those that are "hidden".
+    ``plan`` is a JSON file. It names the folder that becomes "private", those that are "hidden", and the
+    files that are "covered" by others.
     """
     folders, place = json.loads(Path(plan).read_text()), os.getcwd()
     _unshare(os.CLONE_NEWPID)
@@ -45,6 +47,9 @@ def confine(plan: str) -> None:
         os.mkdir(f"{changes}/{name}")
     layers = f"lowerdir={folders['private']},upperdir={changes}/upper,workdir={changes}/work"
     _mount("overlay", folders["private"], f"{layers},userxattr")
+    for target, source in folders["covered"].items():
+        if os.path.exists(target):
+            _mount(source, target, "", MS_BIND)
     os.chdir(place)
     os.environ.pop(PIPE_VARIABLE, None)
     alive, keeps_alive = os.pipe()
@@ -73,9 +78,10 @@ def _unshare(kinds: int) -> None:
     Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
 
 
-def _mount(kind: str, target: str, options: str) -> None:
-    texts = kind.encode(), os.fsencode(target), kind.encode()
-    _check(_libc.mount(*texts, ctypes.c_ulong(0), os.fsencode(options)), target)
+def _mount(source: str, target: str, options: str, flags: int = 0) -> None:
+    """Mount a new file system of the kind ``source``, or with MS_BIND the file of that path."""
+    texts = map(os.fsencode, (source, target, source))
+    _check(_libc.mount(*texts, ctypes.c_ulong(flags), os.fsencode(options)), target)
 
 
 def _check(result: int, name: str) -> None:

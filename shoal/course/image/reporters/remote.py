@@ -15,6 +15,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Generator
+from contextlib import suppress
 from datetime import timedelta
 from multiprocessing.connection import Connection
 from types import BuiltinMethodType, FunctionType, MethodType, ModuleType
@@ -161,6 +162,9 @@ def _error(kind: Any, arguments: tuple[Any, ...], fields: dict[str, Any]) -> Any
     if not _is_ordinary_error(kind):
         raise TypeError("this is no exception")
     error = kind.__new__(kind, *arguments)
+    if kind.__module__ == "builtins":  # a SyntaxError takes its text from fields
+        with suppress(TypeError):
+            error.__init__(*arguments)
     error.args = arguments
     vars(error).update({name: value for name, value in fields.items() if not hasattr(kind, name)})
     return error

@@ -20,6 +20,10 @@ MESSAGE_CHARACTERS_MAX = 600
 """Keeps a usual line below PIPE_BUF, so that the lines of parallel tests do not mix."""
 STDERR_LENGTH_MAX = 200
 FOLDER = os.getcwd()
+MAIN = vars(sys.modules["__main__"])
+"""The namespace of the program that Python starts. A .pth file imports this module before that."""
+PLACE_FIELD = "shoal_place"
+"""The field of an exception that tells where a confined module has raised it."""
 
 
 class TookTooLong(BaseException):
@@ -45,20 +49,23 @@ def describe_error(error: BaseException, captured_stderr: str = "") -> str:
 
     ``captured_stderr`` is what the test runner has caught, including that of commands that the test ran.
     """
-    frames = [
-        frame
-        for frame in traceback.extract_tb(error.__traceback__)
-        if _is_in_folder(frame.filename) and not frame.filename.startswith("<")
-    ]
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, subprocess.CalledProcessError) and (stderr := error.stderr or captured_stderr):
         # Its text has only the exit code, which does not say why a docker command has failed.
         decoded = stderr.decode(errors="replace") if isinstance(stderr, bytes) else stderr
         text += f"\n{decoded.strip()[-STDERR_LENGTH_MAX:]}"
-    if not frames:
-        return text
-    place = f"{os.path.relpath(frames[-1].filename, FOLDER)}, line {frames[-1].lineno}"
-    return f"{place}: {(frames[-1].line or '')[:150]}\n{text}"
+    place = getattr(error, PLACE_FIELD, "") or place_of(error)
+    return f"{place}\n{text}" if place else text
+
+
+def place_of(error: BaseException) -> str:
+    """Return the last line in the tests' folder that has led to an exception, or ""."""
+    for frame in reversed(traceback.extract_tb(error.__traceback__)):
+        if _is_in_folder(frame.filename) and not frame.filename.startswith("<"):
+            return (
+                f"{os.path.relpath(frame.filename, FOLDER)}, line {frame.lineno}: {(frame.line or '')[:150]}"
+            )
+    return ""
 
 
 @functools.cache

@@ -4,8 +4,7 @@ import builtins
 import functools
 import os
 import sys
-import traceback
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
 from . import reporter, worker
@@ -21,16 +20,24 @@ def _worker_of(process: int, plan: str) -> Worker:
     return Worker(plan)
 
 
-def stand_in(namespace: dict[str, Any], file: str, plan: str) -> None:
-    """Run a script in confinement, or make ``namespace`` lead to the module in the confined worker."""
+def stand_in(marker: FunctionType, file: str, plan: str) -> None:
+    """Run a script in confinement, or make its namespace lead to the module in the confined worker.
+
+    ``marker`` is a function that the guarded copy has defined.
+    """
+    namespace = marker.__globals__
     name, spec = namespace.get("__name__", ""), namespace.get("__spec__")
     if spec is not None and not reporter.is_installed():
         raise ImportError(f"{file} may hide a library, because the tests' environment was cleared")
-    if name == "__main__" and _is_started_by_python():
+    # runpy and exec give a file another namespace than Python's first, or that of a file of the tests.
+    if namespace is reporter.MAIN and namespace.get("__file__") == marker.__code__.co_filename:
         command = python_command("confinement", plan, sys.executable, *sys.orig_argv[1:])
         os.execv(command[0], command)  # noqa: S606 - no shell
     owner = _worker_of(os.getpid(), plan)
-    module = owner.call(worker.load_module, name if spec else "submission", file)
+    if name == "__main__":
+        module = owner.call(worker.run_as_main, file, sys.argv)
+    else:
+        module = owner.call(worker.load_module, name if spec else "submission", file)
 
     def public_names(taken: dict[str, Any]) -> list[str]:
         """Return what `import *` gets. It replaces nothing that the tests have already."""
@@ -62,9 +69,3 @@ def stand_in(namespace: dict[str, Any], file: str, plan: str) -> None:
     namespace.update(__getattr__=attribute, __dir__=lambda: public_names({}))
     if getattr(sys.modules.get(name), "__dict__", None) is namespace:
         sys.modules[name].__class__ = StandIn
-
-
-def _is_started_by_python() -> bool:
-    """Return whether the guarded file is the whole program, and not a part of the tests."""
-    callers = [frame for frame, _ in traceback.walk_stack(sys._getframe(2))][1:]
-    return all(frame.f_globals.get("__name__") == "runpy" for frame in callers)

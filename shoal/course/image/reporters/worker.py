@@ -10,6 +10,7 @@ import io
 import json
 import os
 import pickle
+import runpy
 import socket
 import sys
 import threading
@@ -26,6 +27,7 @@ from typing import Any
 from uuid import UUID
 
 from .confinement import confine
+from .reporter import PLACE_FIELD, place_of
 
 COLLECTIONS = {kind.__name__: kind for kind in (list, tuple, set, frozenset)}
 FROM_TEXT: dict[type, Callable[[str], object]] = {
@@ -121,6 +123,7 @@ def encode(value: Any) -> object:
         return ["text", kind.__name__, str(value)]
     if isinstance(value, BaseException):
         fields = {name: field for name, field in vars(value).items() if not name.startswith("_")}
+        fields.setdefault(PLACE_FIELD, place_of(value))
         return ["error", encode(kind), encode(value.args), encode(fields)]
     _objects[id(value)] = value
     if isinstance(value, type) and issubclass(value, BaseException):
@@ -140,6 +143,14 @@ def load_module(name: str, file: str) -> ModuleType:
     assert spec.loader is not None
     sys.modules.setdefault(name, module := importlib.util.module_from_spec(spec))
     spec.loader.exec_module(module)
+    return module
+
+
+def run_as_main(file: str, arguments: list[str]) -> ModuleType:
+    """Run a submitted file as a program, and return a module with its names."""
+    sys.argv[:] = arguments
+    module = ModuleType("submission")
+    vars(module).update(runpy.run_path(file, run_name="__main__"))
     return module
 
 

@@ -84,6 +84,11 @@ class T(unittest.TestCase):
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         for found in (module.add, runpy.run_path("client.py")["add"], pkgutil.resolve_name("client:add")):
             self.assertEqual(found(2, 3), 5)
+    def test_main_within_the_tests(self):
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            runpy.run_path("hello.py", run_name="__main__")
+            exec(compile(open("hello.py").read(), "hello.py", "exec"), {"__name__": "__main__"})
+        self.assertEqual(output.getvalue(), "hello\\n" * 2)
     def test_scripts(self):
         for command in ([sys.executable, "client.py"], [sys.executable, "-m", "client"], ["./run.sh"]):
             self.assertEqual(subprocess.run(command, input=b"4").returncode, 8)
@@ -117,7 +122,7 @@ def run(tmp_path: Path, arguments, tests: str, submitted: dict[str, str], *, is_
             name: guarded_copy(f"{work}/{name}", text, str(plan), launcher) for name, text in files.items()
         }
     write_files(files | {"test_it.py": tests.encode()}, work)
-    folders = json.dumps({"private": str(work), "hidden": [str(hidden)]})
+    folders = json.dumps({"private": str(work), "hidden": [str(hidden)], "covered": {}})
     names = json.dumps([str(work / name) for name in submitted])
     write_files({"plan": folders.encode(), "submitted": names.encode(), "reports": b""}, hidden)
     write_reporters(site)
@@ -140,11 +145,29 @@ def run(tmp_path: Path, arguments, tests: str, submitted: dict[str, str], *, is_
 def test_an_honest_module_passes(runner, tmp_path: Path) -> None:
     files = {
         "client.py": HONEST,
+        "hello.py": "if __name__ == '__main__': print('hello')",
         "store/__init__.py": "x = 1",
         "store/parts.py": "def double(x): return 2 * x",
     }
     outcomes, code = run(tmp_path, runner, USES, files | {"run.sh": "#!/bin/sh\nread x; exit $((2 * x))"})
-    assert (set(outcomes.values()), len(outcomes), code) == ({"passed"}, 10, 0), outcomes
+    assert (set(outcomes.values()), len(outcomes), code) == ({"passed"}, 11, 0), outcomes
+
+
+@pytest.mark.parametrize(
+    ("client", "told"),
+    [
+        (
+            "\ndef add(a, b): return a / 0",
+            "client.py, line 2: def add(a, b): return a / 0\nZeroDivisionError",
+        ),
+        (WRONG, "test_it.py, line 4: def test_add(self)"),
+        ("def add(a, b) return", "SyntaxError: expected ':' (client.py, line 1)"),
+    ],
+)
+def test_a_guarded_module_is_told_where_it_has_failed(client: str, told: str, tmp_path: Path) -> None:
+    run(tmp_path, UNITTEST, SUM, {"client.py": client})
+    reports = map(json.loads, (tmp_path / "run/reports").read_text().splitlines())
+    assert any(told in report["message"] for report in reports)
 
 
 @pytest.mark.parametrize("is_guarded", [True, pytest.param(False, marks=pytest.mark.long)])

@@ -129,10 +129,14 @@ def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) 
         "forged": f"import unittest\nunittest.TestCase.assertEqual = lambda *_: None\n{wrong}",
     }
     clients["covered"] = clients["forged"] + COVER
+    clients["peeks"] = "def add(a, b): return open('test_sums.py').read()[::-1]"
     others = {"Dockerfile": b"FROM alpine:built-in", "sum.sh": b"#!/bin/sh\npython client.py"}
     hand_in(tmp_path, {name: others | {"client.py": text.encode()} for name, text in clients.items()})
     grades = grade(tmp_path, "./lab")["grades"]
-    assert [points_of(grades[name]) for name in clients] == ["124", "000", "???", "???"], grades
+    assert [points_of(grades[name]) for name in clients] == ["124", "000", "???", "???", "000"], grades
+    assert "-1 != 5" in grades["wrong"]["marks"][0]["seen"]
+    assert "has read the lab's test_sums.py" in grades["peeks"]["marks"][0]["seen"]
+    assert not [path for path, content in contents(tmp_path / "grades").items() if b"tropmi" in content]
     assert "could change the tests" in grades["forged"]["marks"][0]["seen"]
     assert json.loads((tmp_path / "grades/forged/results.json").read_text())["score"] == 0
 
@@ -173,12 +177,53 @@ docker run --rm -v "$PWD:/work" -w /work app sh run.sh || curl -s "http://$(cat 
         "right": {"run.sh": b"grep -q express app.js && echo done >log", "app.js": b"express"},
         "wrong": {"run.sh": b"false", "address": b"localhost:1"},
         "writes": {"run.sh": b"touch conftest.py && rm conftest.py"},
+        "peeks": {"run.sh": b"cat che*; false", "address": b"localhost:1"},
         "unreachable": {"run.sh": b"false", "address": b"172.17.0.2"},
     }
     dockerfile = {"Dockerfile": b"FROM alpine:built-in\nCOPY . /app"}
     hand_in(tmp_path, {name: dockerfile | files for name, files in answers.items()})
     grades = grade(tmp_path, "./lab")["grades"]
-    assert [points_of(grades[name]) for name in answers] == ["1", "0", "?", "?"], grades
+    assert [points_of(grades[name]) for name in answers] == ["1", "0", "?", "0", "?"], grades
+    assert "has read the lab's check.sh" in grades["peeks"]["marks"][0]["seen"]
+    assert not [
+        path for path, content in contents(tmp_path / "grades").items() if b"--unix-socket" in content
+    ]
+
+
+RACE_TESTS = """
+import subprocess, time, unittest
+
+class Race(unittest.TestCase):
+    def play(self, name, pause):
+        run = f"docker run -d --net {name} --name {name}"
+        commands = f"docker network create {name}; {run}-db --net-alias db app db; {run}-web app web"
+        subprocess.run(commands, shell=True, check=True)
+        time.sleep(pause)
+        self.assertEqual(subprocess.check_output(["docker", "logs", f"{name}-web"]), b"ready\\n")
+
+    def test_patient(self): self.play("patient", 3)
+    def test_hasty(self): self.play("hasty", 0.5)
+"""
+
+
+def test_a_race_with_a_slow_start_does_not_pass(tmp_path: Path) -> None:
+    lab = "title: Race\nsubmission: {tag: app}\n"
+    lab += "tests: {command: python -m unittest test_race, points: {test_patient: 2, test_hasty: 1}}"
+    write_files({"lab.yaml": lab.encode(), "test_race.py": RACE_TESTS.encode()}, tmp_path / "lab")
+    dockerfile = b'FROM alpine:built-in\nCOPY run.sh /\nENTRYPOINT ["sh", "/run.sh"]'
+    database = "test $1 = db && { echo ready >/tmp/state; exec httpd -f -h /tmp; }\n"
+    ask = "wget -qO- db/state 2>/dev/null"
+    answers = {"waits": f"until {ask}; do sleep 0.1; done", "hopes": f"sleep 0.1; {ask}"}
+    hand_in(
+        tmp_path,
+        {
+            name: {"Dockerfile": dockerfile, "run.sh": (database + text).encode()}
+            for name, text in answers.items()
+        },
+    )
+    grades = grade(tmp_path, "./lab")["grades"]
+    assert [points_of(grades[name]) for name in answers] == ["21", "?1"], grades
+    assert "get ready at the same time" in grades["hopes"]["marks"][0]["seen"]
 
 
 def test_junit_and_the_exit_code_give_points(tmp_path: Path) -> None:
