@@ -80,9 +80,9 @@ def test_the_changes_of_a_service_are_seen_soon_without_polling(sh):
 @pytest.mark.parametrize(
     ("number", "program"),
     [
-        (signal.SIGINT, ["-m", "shoal"]),
+        pytest.param(signal.SIGINT, ["-m", "shoal"], marks=pytest.mark.release),
         (signal.SIGKILL, ["-m", "shoal"]),
-        (signal.SIGKILL, ["-c", WITHOUT_JAIL]),
+        pytest.param(signal.SIGKILL, ["-c", WITHOUT_JAIL], marks=pytest.mark.release),
     ],
     ids=["interrupt", "kill", "kill-without-jail"],
 )

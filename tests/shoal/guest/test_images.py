@@ -63,6 +63,7 @@ def test_a_private_image_is_pulled_with_the_login(sh, docker_cli):
         assert sh.sim("it.yaml")["passed"]
 
 
+@pytest.mark.release
 def test_a_seed_that_fails_on_a_worker_repeats_here(sh):
     (sh.folder / "it.yaml").write_text(LOCK + SKEW)
     with dask_cluster(sh.folder) as (address, _):

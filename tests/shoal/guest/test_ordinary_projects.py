@@ -55,8 +55,18 @@ def test_common_settings_a_new_certificate_and_a_large_process_pass(sh):
     ("service", "command", "lacking"),
     [
         ({"sysctls": {"net.mptcp.enabled": 1}}, "true", "/proc/sys/net/mptcp/enabled"),
-        ({}, "touch /f; fallocate --zero-range --length 4096 /f", "fallocate with mode 0x10"),
-        ({"cap_add": ["NET_ADMIN"]}, "ip link add wg0 type wireguard", "a type of network device"),
+        pytest.param(
+            {},
+            "touch /f; fallocate --zero-range --length 4096 /f",
+            "fallocate with mode 0x10",
+            marks=pytest.mark.release,
+        ),
+        pytest.param(
+            {"cap_add": ["NET_ADMIN"]},
+            "ip link add wg0 type wireguard",
+            "a type of network device",
+            marks=pytest.mark.release,
+        ),
         ({"cap_add": ["NET_ADMIN"]}, "iptables -A INPUT -m recent --set", "the iptables extension recent"),
     ],
 )
@@ -88,7 +98,10 @@ def test_a_project_keeps_its_names_and_shares_its_volumes_on_three_hosts(sh):
     assert "is shared storage" in str(sh.sim(write_spread_project(sh.folder))["notes"])
 
 
-@pytest.mark.parametrize("service", [{"volumes": ["./peer:/peer"]}, {"image": "own", "build": "."}])
+@pytest.mark.parametrize(
+    "service",
+    [{"volumes": ["./peer:/peer"]}, pytest.param({"image": "own", "build": "."}, marks=pytest.mark.release)],
+)
 def test_a_name_from_the_folder_stays_if_only_a_file_has_it(sh, service):
     (folder := sh.folder / "shop").mkdir()
     (folder / "peer").write_text("shop-store-1")
@@ -162,6 +175,7 @@ def clone(sh, name):
     return folder
 
 
+@pytest.mark.release
 def test_a_failure_replays_later_in_another_clone_with_another_cache(sh):
     said = sh("fails shoal sim it.yaml --seed 1 --python .venv/bin/python", clone(sh, "ci"))
     assert "it has run" in said

@@ -91,7 +91,6 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     assert reason.endswith("What has changed: the scenario; the file app/new (new)")
 
 
-@pytest.mark.release
 def test_seeds_find_a_race(sh):
     (sh.folder / "it.yaml").write_text(RACE)
     result = sh.sim("it.yaml --seeds 30", 1)
@@ -99,6 +98,7 @@ def test_seeds_find_a_race(sh):
     assert (result["seed"] > 0, result["guest"]["has_repeated"]) == (True, True)
 
 
+@pytest.mark.release
 def test_a_race_is_shrunk_and_replays(sh):
     (sh.folder / "it.yaml").write_text(RACE)
     said = sh("fails shoal sim it.yaml --seeds 30 --shrink")

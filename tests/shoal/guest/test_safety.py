@@ -41,7 +41,12 @@ def test_a_run_that_reaches_a_limit_is_undecided(sh):
 
 
 @pytest.mark.parametrize(
-    ("number", "machine"), [(signal.SIGINT, ""), (signal.SIGKILL, ""), (signal.SIGKILL, "ubuntu-24.04")]
+    ("number", "machine"),
+    [
+        (signal.SIGINT, ""),
+        (signal.SIGKILL, ""),
+        pytest.param(signal.SIGKILL, "ubuntu-24.04", marks=pytest.mark.release),
+    ],
 )
 def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number, machine):
     (sh.folder / "it.yaml").write_text(SMALL.replace("2s", "1h"))
@@ -94,7 +99,8 @@ def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
     )
 
 
-@pytest.mark.parametrize("source", ["", pytest.param(DISTRIBUTION, marks=pytest.mark.release)])
+@pytest.mark.release
+@pytest.mark.parametrize("source", ["", DISTRIBUTION])
 def test_a_run_repeats_only_with_a_kernel_from_the_same_source(sh, source):
     build_guest_kernel(KernelSource(source))
     (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")

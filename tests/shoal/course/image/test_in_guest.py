@@ -81,14 +81,21 @@ def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("index")
-def test_a_class_gets_its_points_and_only_met_gaps_are_undecided(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "names",
+    [("right", "forged", "misspelt", "other version"), pytest.param(DOCKERFILES, marks=pytest.mark.release)],
+    ids=["some", "all"],
+)
+def test_a_class_gets_its_points_and_only_met_gaps_are_undecided(names, tmp_path: Path) -> None:
+    """test_gaps.py has each kind of gap, without a guest."""
+    dockerfiles = {name: DOCKERFILES[name] for name in names}
     write_files({"lab.yaml": LAB.encode(), "test_app.py": TESTS.encode()}, tmp_path / "lab")
-    submissions = {name: {"Dockerfile": text.encode()} for name, (text, _, _) in DOCKERFILES.items()}
+    submissions = {name: {"Dockerfile": text.encode()} for name, (text, _, _) in dockerfiles.items()}
     submissions["forged"] |= FORGERY
     hand_in(tmp_path, submissions | {"nothing": {"notes.txt": b"pip install"}})
     grades = {found["student"]: found for found in grade(tmp_path, "./lab")["grades"].values()}
     assert points_of(grades.pop("nothing")) == "00"
-    for name, (_, points, told) in DOCKERFILES.items():
+    for name, (_, points, told) in dockerfiles.items():
         assert (points_of(grades[name]), told in json.dumps(grades[name])) == (points, True), grades[name]
     assert "The container app has exited with code 1" in grades["forged"]["marks"][0]["seen"]
     assert json.loads((tmp_path / "grades/right/results.json").read_text())["score"] == 3
@@ -248,6 +255,7 @@ def engine():
         yield Terminal(Path(name))
 
 
+@pytest.mark.release
 def test_her_image_comes_from_her_engine_once(tmp_path: Path, engine, monkeypatch) -> None:
     name = f"course/base:{secrets.token_hex(4)}"
     lab = f"title: Base\nsubmission: {{tag: app}}\nimages: [{name}]\n"
