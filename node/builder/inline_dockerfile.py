@@ -1,7 +1,7 @@
 """Refuses the build of a Compose service that has `dockerfile_inline`.
 
 Without BuildKit, Compose drops that key, and asks for a build of the file Dockerfile. The request does not
-show that, but the Compose file is usually in the build context.
+show that. So the host asks Compose itself (edge/http/compose_builds.py), and looks into the build context.
 """
 
 import re
@@ -29,10 +29,15 @@ def refuse_inline_dockerfile(
     if COMPOSE_LABEL not in labels:
         return
     for name in COMPOSE_FILES:
-        for service, image in _services_with_inline_dockerfile(files.read(context, name) or b""):
-            pattern = re.escape(image) if image else rf".+[-_]{re.escape(service)}"
-            if any(re.fullmatch(rf"{pattern}(:latest)?", tag) for tag in tags):
-                raise InvalidParameter(f"{service} has {KEY}, which needs BuildKit: put it into a file")
+        refuse_inline_service(files.read(context, name) or b"", tags)
+
+
+def refuse_inline_service(project: bytes, tags: Sequence[str]) -> None:
+    """Raise InvalidParameter if a tag names the image of a service that has the key in a Compose file."""
+    for service, image in _services_with_inline_dockerfile(project):
+        pattern = re.escape(image) if image else rf".+[-_]{re.escape(service)}"
+        if any(re.fullmatch(rf"{pattern}(:latest)?", tag) for tag in tags):
+            raise InvalidParameter(f"{service} has {KEY}, which needs BuildKit: put it into a file")
 
 
 def _services_with_inline_dockerfile(content: bytes) -> Iterator[tuple[str, str]]:

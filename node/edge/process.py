@@ -41,6 +41,7 @@ from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.server import RpcServer
 from .grpc_services import make_operator_services
 from .held_leases import open_store
+from .http.compose_builds import InlineDockerfileGuard
 from .http.engine_server import Application, HttpServer
 from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
@@ -279,8 +280,10 @@ async def _start_http_servers(
         joins = JoinServer(config, agent.swarm, clock, agent.telemetry)
         await joins.start()
         parts.push_async_callback(joins.stop)
-    api = supervision.wrap_api(agent.app)
-    engine = HttpServer(api, config.socket_path, config.engine_address, config.certificates)
+    api = supervision.wrap_api(InlineDockerfileGuard(agent.app))
+    engine = HttpServer(
+        api, config.socket_path, config.engine_address, config.certificates, names_clients=True
+    )
     parts.push_async_callback(engine.stop)
     await engine.start()
     if config.operator_address:

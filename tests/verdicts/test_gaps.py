@@ -101,14 +101,20 @@ def test_a_collector_that_gets_no_logs(tmp_path, crun, namespaces):
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore:Compose warns")
 def test_compose_builds_no_other_file_than_the_inline_dockerfile(tmp_path, crun, namespaces):
-    build = {"context": ".", "dockerfile_inline": "FROM busybox:built-in"}
-    services = {"web": {"build": build}, "db": {"build": "."}}
+    inline = {"dockerfile_inline": "FROM busybox:built-in"}
+    services = {
+        "web": {"build": {"context": ".", **inline}},
+        "db": {"build": "app"},
+        "job": {"build": {"context": "app", **inline}, "image": "${IMAGE:-mine}", "profiles": ["once"]},
+    }
+    (tmp_path / "app").mkdir()
+    (tmp_path / "app/Dockerfile").write_text("FROM busybox:built-in\nENV OTHER=1")
     (tmp_path / "compose.yaml").write_text(json.dumps({"services": services}))
     (tmp_path / "Dockerfile").write_text("FROM busybox:built-in\nENV OTHER=1")
     with shoal.live(nodes=1) as swarm:
         socket = swarm._session.testbed.hosts["node-1"].config.socket_path
         environment = os.environ | {"DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
-        web, db = (
+        web, db, job = (
             subprocess.run(
                 [*compose_command(), "build", name], cwd=tmp_path, env=environment, capture_output=True
             )
@@ -116,3 +122,4 @@ def test_compose_builds_no_other_file_than_the_inline_dockerfile(tmp_path, crun,
         )
     assert (web.returncode != 0, db.returncode) == (True, 0)
     assert b"web has dockerfile_inline" in web.stdout + web.stderr
+    assert b"job has dockerfile_inline" in job.stdout + job.stderr

@@ -178,7 +178,7 @@ class HttpServer:
         except Forbidden as error:
             return _error_response(403, str(error))
         asked = Request.from_request_target(request.method, request.raw_path, request.headers, b"")
-        if self._names_clients and (connection := request.get_extra_info("socket")) is not None:
+        if self._names_clients and not request.remote and (connection := request.get_extra_info("socket")):
             asked = replace(asked, client_pid=unix_socket.peer_pid(connection))
         if self._app.streams_request_body(asked):
             return await self._respond_to_request(request, replace(asked, pieces=_body_chunks(request)))
