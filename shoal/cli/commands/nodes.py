@@ -2,7 +2,7 @@
 
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Literal
 
 import click
@@ -14,6 +14,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError, NodeEntry, require_running_cluster
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.site_members import hosts_named
+lazy from shoal.cli.node_calls import call_node
 
 POLL_S = 0.1
 _for_option = click.option(
@@ -74,8 +75,52 @@ def _halt(name: str, target: str, verb: Literal["kill", "pause", "resume"]) -> l
     return hosts
 
 
-def _print_outcome_and_next_step(hosts: list[str], state: str, then: str, name: str) -> None:
+def _faults_by_host(name: str, hosts: list[str] | None = None) -> dict[str, list[str] | None]:
+    """Return the ids of the faults of some living hosts, or of all; None for one that does not answer."""
+    faults: dict[str, list[str] | None] = {}
+    for entry in require_running_cluster(name).nodes:
+        if entry.is_alive and (hosts is None or entry.config.name in hosts):
+            try:
+                active = call_node(entry, lambda client: client.list_active_faults())
+                faults[entry.config.name] = [seen.fault.id for seen in active]
+            except ClusterError:
+                faults[entry.config.name] = None
+    return faults
+
+
+def _describe_ending_faults(name: str, hosts: list[str]) -> list[str]:
+    """Return a sentence for each fault that ends if these hosts are killed or restarted now."""
+    sentences = []
+    for host, faults in _faults_by_host(name, hosts).items():
+        if faults is None:
+            sentences.append(f"If {host} had a fault, that has ended there.")
+        else:
+            sentences += [f"Fault {fault} has ended on {host}." for fault in faults]
+    return sentences
+
+
+def _restart(name: str, hosts: list[str]) -> list[str]:
+    """Restart hosts, and return a sentence for each fault that they lack now. Raises ClusterError."""
+    sentences = _describe_ending_faults(name, hosts)
+    for host in hosts:
+        lifecycle.restart(name, host)
+    holders: dict[str, list[str]] = {}
+    for host, faults in _faults_by_host(name).items():
+        for fault in faults or ():
+            holders.setdefault(fault, []).append(host)
+    for fault, others in holders.items():
+        sentences.append(
+            f"Fault {fault} is active only on {', '.join(others)}: a host starts without faults."
+        )
+    return sentences
+
+
+def _print_outcome_and_next_step(
+    hosts: list[str], state: str, then: str, name: str, notes: Sequence[str] = ()
+) -> None:
     click.echo(f"{', '.join(hosts)} {'are' if hosts[1:] else 'is'} {state}.", err=True)
+    for note in notes:
+        click.echo(note, err=True)
     print_next_step(suggested_command(then, name))
 
 
@@ -96,11 +141,14 @@ def kill(node: str, lasts: float | None, name: str) -> None:
     """
     if lasts is not None:
         lifecycle.check_restartable(require_running_cluster(name))
+    ended = _describe_ending_faults(name, _hosts_of(name, node, lambda entry: entry.is_alive))
     hosts = _halt(name, node, "kill")
-    _print_outcome_and_next_step(hosts, f"dead{_duration_suffix(lasts)}", f"restart {node}", name)
-    if lasts is not None:
-        for host in _wait_while_node_condition_holds(name, hosts, lambda entry: not entry.is_alive, lasts):
-            lifecycle.restart(name, host)
+    _print_outcome_and_next_step(hosts, f"dead{_duration_suffix(lasts)}", f"restart {node}", name, ended)
+    if lasts is None:
+        return
+    if dead := _wait_while_node_condition_holds(name, hosts, lambda entry: not entry.is_alive, lasts):
+        for note in _restart(name, dead):
+            click.echo(note, err=True)
 
 
 @click.command()
@@ -144,6 +192,5 @@ def restart(node: str, name: str) -> None:
     shoal restart node-3
     """
     hosts = _hosts_of(name, node, lambda _: True)
-    for host in hosts:
-        lifecycle.restart(name, host)
-    _print_outcome_and_next_step(hosts, "ready", "status", name)
+    notes = _restart(name, hosts)
+    _print_outcome_and_next_step(hosts, "ready", "status", name, notes)

@@ -1,5 +1,6 @@
 """`shoal up --simulated`, with the real docker command."""
 
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -120,3 +121,12 @@ def test_a_loop_over_the_list_of_services_sees_them_converge(type_in: Type) -> N
         """).splitlines()
         assert first != fifth == last
         assert before == after, "time stands still again"
+
+
+@pytest.mark.long
+def test_kill_and_restart_say_which_faults_they_end(type_in: Type) -> None:
+    fault = json.loads(type_in("shoal chaos loss 10% --for 1h --json"))["id"]
+    assert f"Fault {fault} has ended on node-2." in type_in("shoal kill node-2")
+    assert f"Fault {fault} is active only on node-1, node-3:" in type_in("shoal restart node-2")
+    said = type_in("shoal restart node-3")
+    assert f"Fault {fault} has ended on node-3.\nFault {fault} is active only on node-1:" in said
