@@ -78,7 +78,8 @@ services:
       context: .
       target: shoal
       args:
-        BASE: ${DEBIAN_IMAGE:-debian:13-slim}
+        BASE: ${PYTHON_IMAGE:-python:3.15-slim-trixie}
+        NODE_JS: ${NODE_JS_IMAGE:-node:26-trixie-slim}
         APT_PACKAGES: ${APT_PACKAGES:-}
         USER_ID: ${USER_ID:-1000} # on Linux, the owner of your folder
         GROUP_ID: ${GROUP_ID:-1000}

@@ -48,7 +48,8 @@ services:
       dockerfile: deploy/Dockerfile
       target: stubs
       args:
-        BASE: ${BASE:-${DEBIAN_IMAGE:-debian:13-slim}}
+        BASE: ${PYTHON_IMAGE:-python:3.15-slim-trixie}
+        NODE_JS: ${NODE_JS_IMAGE:-node:26-trixie-slim}
     scale: ${NODES:-3}
     networks: [access, underlay]
     ports: ["127.0.0.1::2375"] # everybody who reaches this port controls this emulated host, but nothing else

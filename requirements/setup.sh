@@ -19,13 +19,14 @@ fail() { say "Cannot set up Shoal: $*"; exit 1; }
 
 # Prints the first Python that is new enough and can make virtual environments.
 find_python() {
-    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.15 python3.14 python3.13 python3.12 python3.11 python3; fi
-    old='' bare=''
+    needed=$(cat .python-version)
+    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- "python$needed" python3; fi
+    found='there is none' bare=''
     for candidate in "$@"; do
         version=$("$candidate" -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null) || continue
         path=$(command -v "$candidate")
-        if ! "$candidate" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
-            old="$version at $path"
+        if ! is_new_enough "$candidate"; then
+            found="$path is $version"
         elif ! "$candidate" -c 'import venv, ensurepip' 2>/dev/null; then
             bare="${bare:-$version at $path}"
         else
@@ -34,12 +35,12 @@ find_python() {
         fi
     done
     if [ -n "$bare" ]; then lacks_venv "$bare"; fi
-    if [ -n "$old" ]; then
-        fail "it needs Python 3.11 or newer, and here is only $old." \
-            "Install the packages python3.11 and python3.11-venv (or newer ones), or name a Python: make PYTHON=/path/to/python3 ..."
-    fi
-    if [ -n "${PYTHON:-}" ]; then fail "PYTHON names $PYTHON, which does not run."; fi
-    fail "there is no Python. Install the packages python3 and python3-venv: sudo apt install python3 python3-venv"
+    if [ -n "${PYTHON:-}" ] && [ -z "$version" ]; then fail "PYTHON names $PYTHON, which does not run."; fi
+    fail "it needs Python $needed, and $found. Get it with uv (https://docs.astral.sh/uv/): uv python install $needed"
+}
+
+is_new_enough() {
+    "$1" -c "import sys; sys.exit(sys.version_info < ($(tr . , <.python-version)))" 2>/dev/null
 }
 
 # Debian and Ubuntu ship Python without the modules that make virtual environments.
@@ -53,7 +54,7 @@ lacks_venv() {
 fingerprint() {
     {
         printf '%s\n' "$root"
-        cat requirements/setup.sh pyproject.toml setup.py "requirements/$1.lock"
+        cat requirements/setup.sh .python-version pyproject.toml setup.py "requirements/$1.lock"
         find shoal -type l | LC_ALL=C sort
     } | sha256sum
 }
@@ -82,10 +83,10 @@ is_ready() {
 }
 
 # An environment is used again if it was made at this place (its scripts name their full path), by a
-# Python that is still there and still wanted, and was finished.
+# Python that is still there, new enough and still wanted, and was finished.
 is_whole() {
     grep -qF -- " -m venv $root/.venv" .venv/pyvenv.cfg 2>/dev/null && has_wanted_python &&
-        .venv/bin/python -m pip --version >/dev/null 2>&1
+        is_new_enough .venv/bin/python && .venv/bin/python -m pip --version >/dev/null 2>&1
 }
 
 make_environment() {

@@ -18,8 +18,8 @@ import click
 
 from shoal.advice.packages import PROGRAMS, LinuxDistribution, install_command
 
-BARE = ("git", "make", "python3-venv")
-"""What a machine needs before this script can run."""
+BARE = ("git", "make")
+"""What a machine needs, beside Python, before this script can run."""
 NEEDED_FOR = {
     "curl": "requests with curl",
     "crun": "real programs in containers",

@@ -35,6 +35,7 @@ def project(directory: Path) -> None:
     for name in ("requirements", "shoal"):
         (directory / name).mkdir()
     shutil.copy(SETUP, directory / "requirements")
+    shutil.copy(SETUP.parents[1] / ".python-version", directory)
     for name in ("pyproject.toml", "setup.py"):
         (directory / name).touch()
     (directory / "requirements" / "runtime.lock").write_text(
@@ -120,6 +121,33 @@ def test_a_link_that_became_a_text_file_is_noticed(tmp_path: Path) -> None:
     link.unlink()
     link.write_text("../node")
     assert run_script(tmp_path) == (0, "Updating .venv ...\n")
+
+
+OLD = """#!/bin/sh
+case "$2" in *print*) echo 3.13 ;; *) exit 1 ;; esac
+"""
+
+
+@pytest.mark.parametrize("script", [OLD, "#!/bin/sh\nexit 127"], ids=["old", "none"])
+def test_without_the_python_one_line_says_how_to_get_it(script: str, tmp_path: Path) -> None:
+    project(tmp_path)
+    for name in ("python3", "python3.15"):
+        (tmp_path / name).write_text(script)
+        (tmp_path / name).chmod(0o700)
+    code, said = run_script(tmp_path, "find-python", PATH=f"{tmp_path}:{os.environ['PATH']}")
+    [line] = said.splitlines()
+    assert (code, line.endswith(": uv python install 3.15")) == (1, True)
+
+
+def test_the_environment_of_an_older_python_is_replaced(tmp_path: Path) -> None:
+    project(tmp_path)
+    python = mock_python(tmp_path / "python3.15")
+    path = f"{tmp_path}:{os.environ['PATH']}"
+    run_script(tmp_path, PATH=path)
+    (tmp_path / ".venv/bin/python").write_text('#!/bin/sh\ntest "$1" = -m\n')  # only its pip works
+    (tmp_path / "pyproject.toml").write_text("# as after git pull")
+    assert run_script(tmp_path, PATH=path)[0] == 0
+    assert (tmp_path / ".venv/bin/python").read_text() == python.read_text()
 
 
 def test_the_newest_python_is_found(tmp_path: Path) -> None:

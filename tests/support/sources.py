@@ -6,7 +6,8 @@ from typing import Literal
 
 ROOT = Path(__file__).parents[2]
 PAGES = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE")
-FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "Makefile", "compose.yaml", ".gitattributes", *PAGES)
+SETTINGS = (".gitattributes", ".python-version")
+FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "Makefile", "compose.yaml", *SETTINGS, *PAGES)
 FOLDERS = ("shoal", "node", "kvstore", "labs", "deploy", "requirements", "examples", "docs")
 
 Links = Literal["kept", "text", "missing"]

@@ -42,6 +42,9 @@ def prepare_python_environment(folder: Path) -> None:
 
     It also sees Shoal's packages, after its own. Shoal does not run in it, so pip cannot break Shoal.
     """
+    for link in folder.glob("bin/python*"):
+        if link.is_symlink():  # venv would keep it, and an earlier image may have had another Python
+            link.unlink()
     venv.create(folder, symlinks=True)
     packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(folder)}))
     (packages / "shoal.pth").write_text(f"{sysconfig.get_path('purelib')}\n")

@@ -135,16 +135,16 @@ def _play_all(kinds: Sequence[str], say: debian.Say) -> bool:
 
 def _play_in_the_root(host: hosts.Host, root: Path, kind: str, say: debian.Say) -> bool:
     """Whether it failed."""
-    of_the_release = (images.BASE,) if kind in ("upgrade", "figures") else ()
-    with open_project(host, root, (images.DEBIAN, images.SERVICES, *of_the_release), say) as project:
-        build_image(project, CLUSTER_IMAGE, images.DEBIAN, say)
+    of_the_release = (images.BASE, images.DEBIAN) if kind in ("upgrade", "figures") else ()
+    with open_project(host, root, (images.SERVICES, *of_the_release), say) as project:
+        build_image(project, CLUSTER_IMAGE, say)
         return _story(IN_THE_ROOT[kind], Console(project), WHOLE_LOOKS, project.compose, say)
 
 
 def _play(host: hosts.Host, deploy: Path, kinds: Sequence[str], say: debian.Say) -> bool:
     """Play the stories of compose.yaml and stack.yaml, which share their image; whether one failed."""
-    with open_project(host, deploy, (images.DEBIAN, images.SERVICES), say) as project:
-        build_image(project, "shoal", images.DEBIAN, say)
+    with open_project(host, deploy, (images.SERVICES,), say) as project:
+        build_image(project, "shoal", say)
         failed = "compose" in kinds and _story(stubs.SCENES, project, LOOKS, project.compose, say)
         project.compose("down", "--volumes", "--timeout", "0")
         return ("stack" in kinds and _play_stack(project, say)) or failed
@@ -152,8 +152,8 @@ def _play(host: hosts.Host, deploy: Path, kinds: Sequence[str], say: debian.Say)
 
 def _play_whole(host: hosts.Host, deploy: Path, say: debian.Say) -> bool:
     """Whether it failed."""
-    with open_project(host, deploy / "whole", (images.DEBIAN,), say) as project:
-        build_image(project, "shoal-whole:1000-1000", images.DEBIAN, say)
+    with open_project(host, deploy / "whole", (), say) as project:
+        build_image(project, "shoal-whole:1000-1000", say)
         failed = _story(whole.SCENES, project, WHOLE_LOOKS, project.compose, say)
         project.compose("down", "--volumes", "--timeout", "0", "--rmi", "all")  # `up` must build it next time
         return failed

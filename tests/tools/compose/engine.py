@@ -27,9 +27,9 @@ def compose_cluster(host_variables: Mapping[str, str], say: debian.Say) -> Itera
     """The console of the running compose.yaml, with more variables for hosts. Raises Failed, NoEngine."""
     with (
         start_engine(say) as (host, deploy),
-        open_project(host, deploy.parent, [images.DEBIAN], say) as project,
+        open_project(host, deploy.parent, [], say) as project,
     ):
-        build_image(project, CLUSTER_IMAGE, images.DEBIAN, say)
+        build_image(project, CLUSTER_IMAGE, say)
         override = {"services": {"node": {"environment": dict(host_variables)}}}
         (project.folder / "compose.override.yaml").write_text(json.dumps(override))
         console = Console(project)
@@ -61,7 +61,7 @@ def start_engine(say: debian.Say) -> Iterator[tuple[hosts.Host, Path]]:
 def open_project(host: hosts.Host, folder: Path, needed: Iterable[str], say: debian.Say) -> Iterator[Project]:
     """The project of a folder. The engine gets the images that it cannot pull. Raises NoPackages."""
     buildx = debian.tree("sid", ("docker-buildx",), say) / BUILDX
-    images.load(["docker", "--host", f"unix://{host.socket}"], needed, say)
+    images.load(["docker", "--host", f"unix://{host.socket}"], (*images.FROM_CONDA, *needed), say)
     with hosts.folder("home") as home:
         project = Project(host, home, buildx, folder)
         project.compose("down", "--volumes", "--timeout", "0")  # what a run that was killed has left
@@ -73,9 +73,11 @@ def open_project(host: hosts.Host, folder: Path, needed: Iterable[str], say: deb
                 project.docker("image", "prune", "--force")
 
 
-def build_image(project: Project, image: str, base: str, say: debian.Say) -> None:
+def build_image(project: Project, image: str, say: debian.Say) -> None:
     project.build()
-    size, below = (int(project.docker("image", "inspect", "-f", "{{.Size}}", n)) for n in (image, base))
+    size, below = (
+        int(project.docker("image", "inspect", "-f", "{{.Size}}", n)) for n in (image, images.PYTHON)
+    )
     say(f"the image {image} is built: {(size - below) / 1e6:.0f} MB on top of {below / 1e6:.0f} MB")
 
 

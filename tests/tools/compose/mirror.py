@@ -18,7 +18,10 @@ from tests.support.debian import NoPackages, Release, Say
 
 DOCKERFILE = Path(__file__).parents[3] / "deploy" / "Dockerfile"
 SUITE = "trixie"
-ESSENTIAL = ("?essential", "apt", "mawk", "passwd")
+ESSENTIAL = ("?essential", "apt", "mawk", "passwd", "ca-certificates", "netbase", "tzdata")
+"""The last three are those that the image python:3.15-slim adds to Debian's."""
+OF_RELEASES = ("python3", "python3-venv", "nodejs")
+"""What only the Dockerfiles of earlier releases install."""
 LEFT_OUT = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
 FILES = {
     "etc/dpkg/dpkg.cfg.d/docker": "force-unsafe-io\n"
@@ -39,9 +42,9 @@ exec chroot "$1" sh -ec '
 
 
 def packages() -> Sequence[str]:
-    """The packages that the Dockerfile installs."""
+    """The packages that the Dockerfile installs, or has installed in a release."""
     lists = re.findall(r"--no-install-recommends(.*?)&&", DOCKERFILE.read_text(), re.DOTALL)
-    return [word for listed in lists for word in listed.split() if word[0].isalpha()]
+    return [*(word for listed in lists for word in listed.split() if word[0].isalpha()), *OF_RELEASES]
 
 
 def prepare(say: Say) -> tuple[Path, Path]:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.tools.compose.images import DEBIAN, ROOT, SERVICES
+from tests.tools.compose.images import DEBIAN, NODE_JS, PYTHON, ROOT, SERVICES
 from tests.tools.differential.hosts import Host
 
 COMMAND_S_MAX = 120
@@ -83,7 +83,9 @@ class Project(Expectations):
             "HOME": str(home),
             "DOCKER_HOST": f"unix://{host.socket}",
             "COMPOSE_PROGRESS": "quiet",
-            "DEBIAN_IMAGE": DEBIAN,
+            "PYTHON_IMAGE": PYTHON,
+            "NODE_JS_IMAGE": NODE_JS,
+            "DEBIAN_IMAGE": DEBIAN,  # for earlier releases
             "SHOAL_NODE_INTERNET": "false",
             "ETCD_IMAGE": SERVICES,
             "MQTT_IMAGE": SERVICES,

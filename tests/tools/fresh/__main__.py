@@ -1,4 +1,4 @@
-"""`make fresh`: the README's commands, as an ordinary user on a minimal Debian that has nothing else.
+"""`make fresh`: the README's commands, as an ordinary user on a minimal Debian with nothing but Python.
 
 Exit code 0: all commands have passed; 1: one has failed; 2: the Debian could not be installed.
 """
@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from requirements.system import BARE
-from tests.support import debian, readme
+from tests.support import conda, debian, readme
 from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, require
 from tests.tools.fresh.story.kit import write_kit
 
@@ -64,6 +64,7 @@ def _run(options: argparse.Namespace) -> list[str]:
     system = Installation(debian.cache() / "fresh" / name, STEPS)
     _step(f"Debian {options.debian} with {' '.join(packages)}")
     with system.reserved(SUITES[options.debian], packages, _step):
+        conda.install(conda.PYTHON, system.folder / "root")
         system.build("home", str(CHECKOUT))
         if options.story:
             write_kit(system.folder / "root" / KIT, _step)
