@@ -20,16 +20,6 @@ from grpc_tools import protoc
 
 ROOT = Path(__file__).resolve().parent.parent
 GENERATED = Path("node/rpc")
-VERSION_CHECKS = re.compile(
-    r"^from google\.protobuf import runtime_version .*?\n"
-    r"|^_runtime_version\.ValidateProtobufRuntimeVersion\(.*?^\)\n"
-    r"|^GRPC_GENERATED_VERSION = .*?^    \)\n",
-    re.MULTILINE | re.DOTALL,
-)
-"""The statements with which generated code refuses any protobuf or grpcio that is older than its generator.
-
-Shoal runs with the user's versions, and the tests with requirements/oldest.lock show that those work.
-"""
 
 
 class ProtocError(Exception):
@@ -51,7 +41,7 @@ def generate(source: Path, target: Path) -> None:
         raise ProtocError
     for generated in (target / GENERATED).rglob("*_pb2*.py*"):
         text = re.sub(r"^from node\.rpc", "from shoal.node.rpc", generated.read_text(), flags=re.M)
-        generated.write_text(VERSION_CHECKS.sub("", text))
+        generated.write_text(text)
 
 
 def differences(source: Path, committed: Path) -> list[str]:

@@ -4,10 +4,6 @@
 #   runtime.lock   what `make demo` needs, and setuptools, which installs the project itself
 #   dev.lock       the same versions, and what checks and tests need beside them
 #   docs.lock      the same again, and what builds the documentation site
-#   oldest.lock    each requirement at its lower bound, and the tools of oldest.in, for oldest.sh
-#
-# The first three serve every Python that Shoal allows. Where a package has dropped an old Python, they have one
-# version for each, so that the newest Python gets the newest package.
 #
 # Run by hand: `make lock` when pyproject.toml asks for something new, `make lock ARGS=--upgrade` for newer versions
 # of everything. A lock must not depend on the machine it was made on: its settings for indexes are left out.
@@ -27,11 +23,11 @@ compile() {
         --python-version "$(cat .python-version)" --generate-hashes --custom-compile-command 'make lock' "$@" pyproject.toml
 }
 # Shoal is installed without build isolation, so these locks have the requirements of the build too.
-compile_for_all_pythons() {
+compile_with_build() {
     "$scratch/venv/bin/python" -c 'import tomllib
 print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"], sep="\n")' | compile --universal "$@" -
 }
-compile_for_all_pythons "$@" --output-file requirements/runtime.lock
-compile_for_all_pythons "$@" --extra dev --constraint requirements/runtime.lock --output-file requirements/dev.lock
-compile_for_all_pythons "$@" --extra dev --extra docs --constraint requirements/dev.lock \
+compile_with_build "$@" --output-file requirements/runtime.lock
+compile_with_build "$@" --extra dev --constraint requirements/runtime.lock --output-file requirements/dev.lock
+compile_with_build "$@" --extra dev --extra docs --constraint requirements/dev.lock \
     --output-file requirements/docs.lock

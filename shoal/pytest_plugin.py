@@ -203,8 +203,7 @@ def _is_seed_already_parametrized(metafunc: pytest.Metafunc) -> bool:
     definitions = metafunc.definition._fixtureinfo.name2fixturedefs.get(SEED_FIXTURE, ())
     if any(definition.params for definition in definitions):
         return True
-    # pytest 7 keeps the parameters that no fixture gets in `funcargs`.
-    return any(SEED_FIXTURE in {*call.params, *getattr(call, "funcargs", ())} for call in metafunc._calls)
+    return any(SEED_FIXTURE in call.params for call in metafunc._calls)
 
 
 @pytest.fixture

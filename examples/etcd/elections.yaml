@@ -2,6 +2,10 @@
 #
 #     shoal play examples/etcd/elections.yaml --report run.html
 #
+# It uses the etcd and etcdctl of your machine. A clone of Shoal has them in .venv. Otherwise install them:
+#
+#     sudo apt install etcd-server etcd-client && sudo systemctl disable --now etcd
+#
 # The report has a band for each member, which shows whom it follows. For 15 seconds, two members are cut off:
 # they follow nobody and refuse to write, while the other three go on, with a new leader if they have lost
 # theirs. Then a host loses its power. Each time you play it, another member may lead.

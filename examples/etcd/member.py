@@ -1,6 +1,6 @@
 """Runs one member of an etcd cluster, and keeps the name of its leader in the file /tmp/leader.
 
-The programs etcd and etcdctl come with Shoal: image "python" has all packages of the Python that runs Shoal.
+The image "python" has the programs of your machine, which must include etcd and etcdctl.
 """
 
 import json

@@ -3,6 +3,10 @@
 #     shoal play examples/sites/etcd.yaml --report run.html            # live
 #     shoal sim examples/sites/etcd.yaml --guest --report run.html     # on virtual time
 #
+# It uses the etcd and etcdctl of your machine. A clone of Shoal has them in .venv. Otherwise install them:
+#
+#     sudo apt install etcd-server etcd-client && sudo systemctl disable --now etcd
+#
 # The leader commits a write when one more member has it, so a write at the leader takes the round trip to
 # the nearest other region. A write at a follower also travels to the leader and back.
 #
@@ -14,7 +18,7 @@ sites: {eu: 1, us: 1, asia: 1}
 round_trips: three-regions.csv
 networks:
   app: {driver: overlay}
-x-member: &member {network: app, image: python, files: .}  # this image has the etcd that Shoal itself runs
+x-member: &member {network: app, image: python, files: .}  # this image has your machine's programs
 containers:
   etcd-eu: {<<: *member, on: node-1, command: [sh, member.sh, etcd-eu]}
   etcd-us: {<<: *member, on: node-2, command: [sh, member.sh, etcd-us]}

@@ -49,7 +49,6 @@ PACKAGES: Mapping[str, PackageNames] = {
     "netcat-openbsd": PackageNames("nc", "netcat", "openbsd-netcat"),
     "nftables": PackageNames("nft", "nftables", "nftables"),
     "nginx-common": PackageNames("nginx", "nginx", "nginx"),
-    "nodejs": PackageNames("node", "nodejs", "nodejs"),
     "procps": PackageNames("ps", "procps-ng", "procps-ng"),
     "python3-venv": PackageNames("python3", "python3", "python"),
     "redis-tools": PackageNames("redis-server", "valkey-compat-redis", "valkey"),

@@ -1,7 +1,7 @@
 """Click parameter types for durations, fractions, bandwidths, sizes, and names with tab completion."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.shell_completion import CompletionItem
@@ -13,13 +13,8 @@ from shoal.node.settings import parse_size_in_bytes
 from shoal.scenario.schema import values
 lazy from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
-if TYPE_CHECKING:
-    ParamType = click.ParamType[Any]
-else:
-    ParamType = click.ParamType  # it takes no type argument in older versions of click
 
-
-class QuantityParam(ParamType):
+class QuantityParam(click.ParamType[Any]):
     """A click parameter type for a number with a unit, such as 10s or 5%.
 
     ``read`` parses the text. If that fails, the error message shows ``hint`` to explain the format.
@@ -61,7 +56,7 @@ BANDWIDTH = QuantityParam("bandwidth", values.parse_bandwidth, values.BANDWIDTH_
 BYTES = QuantityParam("number of bytes", parse_size_in_bytes, values.BYTES_HINT)
 
 
-class _TabCompletedNameParam(ParamType):
+class _TabCompletedNameParam(click.ParamType[Any]):
     """A click parameter type that tab-completes a name, or a comma-separated list of names.
 
     The callback ``known`` supplies the names to choose from.

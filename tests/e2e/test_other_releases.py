@@ -1,12 +1,13 @@
-"""Runs tests again with the crun, etcd and Node.js of other releases, first on PATH.
+"""Runs tests again with other releases of crun, etcd and the drivers of the ready clients.
 
-Debian 11 has the crun and the Node.js of Ubuntu 22.04. The packages are downloaded, not installed.
+Debian 11 has the crun of Ubuntu 22.04. The packages are downloaded, not installed.
 """
 
 import os
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -21,6 +22,7 @@ from tests.support.waiting import wait_until
 pytestmark = [pytest.mark.release, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[2]
+DRIVERS = ("kazoo", "nats-py", "pg8000", "pymongo", "pymysql", "redis")
 
 
 @pytest.fixture
@@ -50,13 +52,15 @@ def test_containers_run_with_the_crun_of(suite, version, first_on_path, docker_c
     passes("tests/e2e/test_real_containers.py", "tests/e2e/test_volumes.py", "-m", "not long")
 
 
-def test_javascript_runs_with_node_js_12(first_on_path):
-    first_on_path("bullseye", "nodejs", "node", (12, 22))
-    passes(
-        "tests/shoal/maelstrom",
-        "-k",
-        "(javascript or node_js or never_lets) and not wrong_program",
-    )
+def test_the_ready_clients_work_with_their_oldest_drivers(tmp_path, monkeypatch):
+    required = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    oldest = [line.replace(">=", "==") for line in required if line.partition(">=")[0] in DRIVERS]
+    assert len(oldest) == len(DRIVERS)
+    install = [sys.executable, "-m", "pip", "install", "--quiet", "--target", tmp_path]
+    subprocess.run([*install, *oldest], check=True)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    systems = "mariadb or mongodb or mysql or nats or postgres or redis or zookeeper"
+    passes("tests/shoal/scenario/ready/test_ready_servers.py", "-k", systems)
 
 
 @pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])

@@ -13,7 +13,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Put, Transaction, absent
-from tests.support.real_etcd import pause, resume, some_member, writes_lost_max
+from tests.support.real_etcd import pause, resume, some_member
 from tests.support.waiting import TIMEOUT_S
 
 WRITES = 60
@@ -86,7 +86,7 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
         await asyncio.gather(following, return_exceptions=True)
         await store.close()
         await watching.close()
-    assert len(set(certain) - set(seen)) <= writes_lost_max()
+    assert set(certain) <= set(seen)
     assert len(seen) == len(set(seen)), "seen twice"
     assert seen == sorted(seen), "out of order"
     assert set(seen) <= set(certain) | set(unknown)

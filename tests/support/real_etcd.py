@@ -10,11 +10,8 @@ from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
-from shoal.cluster.live.etcd_binary import find_binary, is_free_of_data_loss_bugs
-from shoal.cluster.live.versions import read_program_version
+from shoal.cluster.live.etcd_binary import find_binary
 from tests.support.waiting import TIMEOUT_S
-
-"""The timeout for all threads to stop after SIGSTOP."""
 
 
 def free_ports(count: int) -> list[int]:
@@ -70,12 +67,3 @@ def _is_stopped(pid: int) -> bool:
     except OSError:
         return True  # a thread or the whole process has exited
     return all(thread.rpartition(")")[2].split()[0] in "TtZX" for thread in threads)
-
-
-def writes_lost_max() -> int:
-    """Return how many acknowledged writes etcd itself may lose in a test that kills it under load.
-
-    The wheel's 3.5.1 can lose one, and give its revision to the next. tests/e2e/test_other_releases.py
-    repeats these tests with sound versions, which may lose none.
-    """
-    return 0 if is_free_of_data_loss_bugs(read_program_version(find_binary())) else 1

@@ -4,7 +4,7 @@ Fields are matched by name, also in nested Structs. In the message of a fault, a
 that parameter's default value.
 """
 
-from collections.abc import Mapping, MutableSequence
+from collections.abc import Mapping
 from dataclasses import MISSING, fields
 from enum import StrEnum
 from typing import Any
@@ -57,9 +57,11 @@ def _fields_as_dict(message: Any) -> dict[str, Any]:
         if field.has_presence and not message.HasField(field.name):
             continue
         value = getattr(message, field.name)
-        if isinstance(value, MutableSequence):  # older versions of protobuf have no field.is_repeated
+        if isinstance(value, Mapping):  # protobuf counts a map among the repeated messages
+            value = dict(value)
+        elif field.is_repeated:
             value = [_fields_as_dict(element) for element in value] if field.message_type else list(value)
-        elif field.message_type and not isinstance(value, Mapping):
+        elif field.message_type:
             value = _fields_as_dict(value)
         values[field.name] = value
     return values

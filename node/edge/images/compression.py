@@ -2,7 +2,6 @@
 
 import asyncio
 import importlib
-import sys
 from collections.abc import AsyncGenerator, Callable
 from pathlib import Path
 
@@ -13,7 +12,6 @@ BYTES_MAX = 40 << 30
 _BEGINNINGS = {b"\x1f\x8b\x08": "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"BZh": "bz2", b"\xfd7zXZ\x00": "lzma"}
 _SKIPPABLE = {bytes([first]) + b"\x2a\x4d\x18": "zstd" for first in range(0x50, 0x60)}
 """Zstandard data may begin with a skippable frame (RFC 8878, section 3.1.2)."""
-_ZSTD = "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
 
 
 def compression_of(path: Path) -> str:
@@ -32,7 +30,7 @@ async def read_chunks(
     The callback ``see`` gets each chunk in that thread, for example to hash it. Raises InvalidParameter,
     OSError.
     """
-    module = importlib.import_module(_ZSTD if compression == "zstd" else compression or "io")
+    module = importlib.import_module(f"compression.{compression}" if compression else "io")
     with module.open(path, "rb") as file:
 
         def read() -> bytes:

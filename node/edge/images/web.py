@@ -55,14 +55,10 @@ def new_http_session(named: Sequence[str] = (), *, verifies: bool = True) -> aio
     not decompress responses, because digests are computed over the compressed bytes. Only connecting has a
     timeout; retries.py adds timeouts for responses.
     """
-    # Middlewares and a socket factory would need aiohttp 3.12, and replace the user's older version.
-    redirects = aiohttp.TraceConfig()
-    redirects.on_request_redirect.append(_refuse_redirect_to_plain_http)
-    redirects.on_request_end.append(_refuse_redirect_to_plain_http)
     return aiohttp.ClientSession(
         connector=_GuardedConnector(named, verifies and _tls_context_with_system_cas()),
         cookie_jar=aiohttp.DummyCookieJar(),  # with its session cookie, Harbor demands a CSRF token
-        trace_configs=[redirects],
+        middlewares=[_refuse_redirect_to_plain_http],
         timeout=aiohttp.ClientTimeout(connect=CONNECT_S * timeouts.timeout_scale_factor()),
         headers={"User-Agent": "shoal", "Accept-Encoding": "identity"},
         requote_redirect_url=False,
@@ -108,16 +104,15 @@ class _RemoteResolver(aiohttp.ThreadedResolver):
 
 
 async def _refuse_redirect_to_plain_http(
-    _session: object,
-    _context: object,
-    exchange: aiohttp.TraceRequestRedirectParams | aiohttp.TraceRequestEndParams,
-) -> None:
-    response = exchange.response
+    request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    response = await send(request)
     target = response.headers.get("Location") or response.headers.get("URI") or ""
     is_redirect_from_https = response.url.scheme == "https" and response.status // 100 == 3
     if is_redirect_from_https and URL(target).scheme not in ("", "https"):
         response.close()
         raise RequestBlocked("it redirects from HTTPS to plain HTTP, which is refused")
+    return response
 
 
 def _is_localhost_or_own_ip(host: str, *, has_proxy: bool = False) -> bool:

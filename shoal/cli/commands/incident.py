@@ -17,7 +17,6 @@ from shoal.cli.output import (
     print_table,
     seed_option,
 )
-from shoal.cli.parameter_types import ParamType
 from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
 lazy from shoal.cluster.testbed.play import play as play_live
@@ -31,7 +30,7 @@ lazy from shoal.simulator.play import play
 WIDTH_MAX = 96
 
 
-class IncidentNameParam(ParamType):
+class IncidentNameParam(click.ParamType[str]):
     """A click parameter type for the name of an incident, with tab completion."""
 
     name = "incident"

@@ -17,7 +17,6 @@ from shoal.cli.output import (
     name_option,
     seed_option,
 )
-from shoal.cli.parameter_types import ParamType
 from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 from shoal.maelstrom.adversary import LASTING_KINDS
@@ -65,7 +64,7 @@ class RawArgumentsCommand(click.Command):
         return super().parse_args(ctx, args)
 
 
-class ConcurrencyParam(ParamType):
+class ConcurrencyParam(click.ParamType[Any]):
     """The click type of --concurrency: "10" means ten clients in total, and "2n" means two per node."""
 
     name = "number"
@@ -84,7 +83,7 @@ class ConcurrencyParam(ParamType):
         return int(found[1]), bool(found[2])
 
 
-class CommaSeparatedList(ParamType):
+class CommaSeparatedList(click.ParamType[Any]):
     """A comma-separated list, optionally limited to ``choices``."""
 
     name = "list"
@@ -104,7 +103,7 @@ class CommaSeparatedList(ParamType):
         return words
 
 
-class AvailabilityParam(ParamType):
+class AvailabilityParam(click.ParamType[Any]):
     """The click type of --availability: the fraction of requests that must succeed. "total" means 1."""
 
     name = "fraction"

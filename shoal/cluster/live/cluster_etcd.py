@@ -94,9 +94,4 @@ def choose_etcd_to_resume(cluster: Cluster) -> tuple[EtcdProgram | None, str]:
     notice = f"Cluster {cluster.name} gets etcd {format_version(chosen.version)} ({choice.path}); {before}."
     if written and chosen.version[:2] > written:
         notice += f" Afterwards, etcd {format_version(written)} can no longer open its data."
-    if not etcd_binary.is_free_of_data_loss_bugs(chosen.version):
-        notice = (
-            f"Warning: {notice} This etcd can lose acknowledged writes when it is killed: put the latest "
-            f"etcd {format_version(chosen.version[:2])} on your PATH, for example from {etcd_binary.RELEASES}"
-        )
     return chosen, notice

@@ -4,13 +4,27 @@ A failed download is reported but is not fatal: if Shoal needs the program later
 """
 
 import os
+import shutil
 import sys
+from pathlib import Path
 
 from shoal.cluster.live import compose_binary, downloads, etcd_binary
+from shoal.machine.cache import cache_folder
 from shoal.node.edge.builtin_images import programs
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import NodeError
 from shoal.scenario.files.node_settings import INTERNET
+
+PROGRAMS = Path(sys.executable).parent
+
+
+def _prefetch_etcd() -> None:
+    """Also copy what is downloaded into .venv, where the examples find it in the image python."""
+    for name in ("etcd", "etcdctl"):
+        (PROGRAMS / name).unlink(missing_ok=True)
+        program = etcd_binary.find_binary(name)
+        if program.is_relative_to(cache_folder()):
+            shutil.copy(program, PROGRAMS / name)
 
 
 def _prefetch_redis() -> None:
@@ -28,7 +42,7 @@ def main() -> None:
     os.environ.pop(INTERNET, None)
     for step in (
         downloads.forget_failed_downloads,
-        etcd_binary.choose_etcd_binary,
+        _prefetch_etcd,
         compose_binary.find_compose,
         _prefetch_redis,
     ):

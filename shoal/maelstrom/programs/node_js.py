@@ -1,4 +1,4 @@
-"""Finds Node.js, and rejects versions too old for the shim and the labs' starter code."""
+"""Finds Node.js, and rejects a version that is too old for the shim."""
 
 import functools
 import os
@@ -6,7 +6,6 @@ import re
 import shutil
 from pathlib import Path
 
-from shoal.advice.packages import install_command
 from shoal.cluster.live.versions import (
     ProgramVersionUnknown,
     Version,
@@ -17,19 +16,19 @@ from shoal.cluster.live.versions import (
 from shoal.machine import timeouts
 from shoal.maelstrom.programs.launcher import StartError, StartTimedOut
 
-OLDEST = (12, 22)
-"""The oldest supported version, which Ubuntu 22.04 and Debian 11 ship."""
-MODERN = (14,)
-"""The first version with the operators ?? and ?., which students' programs may use."""
+OLDEST = (26,)
 RESERVE_STEP_BYTES = 128 << 20
 """Rounding down to this leaves only V8's reservation, and gives each run the same limit."""
-NEWER = "get a newer one from https://nodejs.org"
+REMEDY = "get it from https://nodejs.org"
+"""Most distributions have only an older version."""
 
 
 def find(command: str = "node") -> str:
     """Return the path of a Node.js that can run programs. Raises StartError."""
     if (path := shutil.which(command)) is None:
-        raise StartError(f"JavaScript needs Node.js, which is not installed: {install_command('nodejs')}")
+        raise StartError(
+            f"JavaScript needs Node.js {format_version(OLDEST)}, which is not installed: {REMEDY}"
+        )
     require_supported_version(path)
     return path
 
@@ -41,13 +40,12 @@ def require_supported_version(path: str) -> Version:
     except VersionTimedOut:
         raise StartTimedOut(f"{path} has not started in time: {timeouts.REMEDY}") from None
     except ProgramVersionUnknown as error:
-        again = install_command("nodejs", again=True)
-        raise StartError(f"this machine's Node.js does not work ({error}): {again}") from None
+        raise StartError(f"this machine's Node.js does not work ({error}): {REMEDY}") from None
     if version < OLDEST:
         raise StartError(
             f"this machine's Node.js is too old: {path} has version {format_version(version)}, "
             "and Shoal needs "
-            f"{format_version(OLDEST)} or newer; {NEWER}"
+            f"{format_version(OLDEST)} or newer: {REMEDY}"
         )
     return version
 
@@ -56,7 +54,7 @@ def require_supported_version(path: str) -> Version:
 def reserved_bytes(path: str) -> int:
     """Return the memory that this Node.js reserves at its start, and that RLIMIT_DATA counts although unused.
 
-    Node.js 26 reserves 512 MiB for compiled code in this way, and Node.js 20 nothing. Raises StartError.
+    Node.js 26 reserves 512 MiB for compiled code in this way. Raises StartError.
     """
     command = [path, "--print", "require('fs').readFileSync('/proc/self/status', 'utf8')"]
     environment = {name: value for name, value in os.environ.items() if name != "NODE_OPTIONS"}

@@ -1,7 +1,6 @@
 // Runs an unmodified JavaScript program on virtual time: node --require shim.js PROGRAM
 //
 // turns.py drives it, and describes the protocol. Virtual time stands still while the program computes.
-// This file must run on Node.js 12, which Ubuntu 22.04 ships (node_js.py).
 'use strict'
 
 const fs = require('fs')
@@ -176,7 +175,7 @@ const countCallback = original => new Proxy(original, {
 })
 const countPromise = original => async function (...given) {
   // A stream of data can wait for a timer, and virtual time must go on for that.
-  const count = given[1] && given[1][Symbol.asyncIterator] ? 0 : 1
+  const count = given[1]?.[Symbol.asyncIterator] ? 0 : 1
   unlistedJobs += count
   try {
     return await original.apply(this, given)
@@ -184,20 +183,17 @@ const countPromise = original => async function (...given) {
     unlistedJobs -= count
   }
 }
-// Node.js 26 reads and writes a whole file in one job of its thread pool.
+// Node.js reads and writes a whole file in one job of its thread pool.
 for (const name of ['readFile', 'writeFile', 'appendFile']) {
   fs[name] = countCallback(fs[name])
   fs.promises[name] = countPromise(fs.promises[name])
 }
-// Older versions lack some of these functions.
 const countEach = (owner, names, count) => {
-  for (const name of names.split(' ')) if (owner[name]) owner[name] = count(owner[name])
+  for (const name of names.split(' ')) owner[name] = count(owner[name])
 }
 countEach(crypto, 'pbkdf2 scrypt argon2 hkdf sign verify generateKey generateKeyPair generatePrime checkPrime', countCallback)
-if (crypto.webcrypto) {
-  const names = 'digest sign verify encrypt decrypt generateKey deriveKey deriveBits importKey exportKey wrapKey unwrapKey'
-  countEach(crypto.webcrypto.subtle, names, countPromise)
-}
+countEach(crypto.subtle, 'digest sign verify encrypt decrypt generateKey deriveKey deriveBits', countPromise)
+countEach(crypto.subtle, 'importKey exportKey wrapKey unwrapKey', countPromise)
 // The streams of zlib are not counted: their reader can wait for a timer.
 countEach(zlib, 'gzip gunzip unzip deflate inflate deflateRaw inflateRaw', countCallback)
 countEach(zlib, 'brotliCompress brotliDecompress zstdCompress zstdDecompress', countCallback)
@@ -232,20 +228,8 @@ const next = () => {
   }
   return first
 }
-// Returns a polyfill of process.getActiveResourcesInfo, for Node.js before 16.14.
-const watchResources = () => {
-  const immediates = new Map()
-  require('async_hooks').createHook({
-    init: (id, type, trigger, resource) => { if (type === 'Immediate') immediates.set(id, resource) }
-  }).enable()
-  return () => {
-    // An immediate is unref'd when it starts to run, or is cleared.
-    for (const [id, immediate] of immediates) if (!immediate.hasRef()) immediates.delete(id)
-    return [...immediates.values(), ...process._getActiveRequests()].map(resource => resource.constructor.name)
-  }
-}
-const activeResources = process.getActiveResourcesInfo || watchResources()
-const isBusy = () => unlistedJobs > 0 || activeResources().some(name => BUSY.test(name))
+const { getActiveResourcesInfo } = process
+const isBusy = () => unlistedJobs > 0 || getActiveResourcesInfo().some(name => BUSY.test(name))
 
 // Calls `then` once all pending work has run: promises, immediates and file I/O.
 const settle = then => real.setImmediate(() => isBusy() ? settle(then) : then())

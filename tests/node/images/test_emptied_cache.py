@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,7 +34,11 @@ def sh(docker_cli, crun) -> Iterator[Terminal]:
     terminal.environment["DOCKER_HOST"] = f"unix://{folder}/.local/state/shoal/default/node-1/docker.sock"
     for variable in ("SHOAL_NODE_LAYER_STORE", "XDG_CACHE_HOME", "XDG_STATE_HOME"):
         terminal.environment.pop(variable, None)
-    terminal.environment["PATH"] = os.environ["PATH"]  # a warm command would remember the real home
+    # A warm command would remember the real home, and .venv has a copy of etcd.
+    (folder / "bin").mkdir()
+    (folder / "bin/shoal").symlink_to(Path(sys.executable).with_name("shoal"))
+    others = [path for path in os.get_exec_path() if Path(path) != Path(sys.executable).parent]
+    terminal.environment["PATH"] = os.pathsep.join([f"{folder}/bin", *others])
     etcd = folder / ".cache/shoal/programs" / DOWNLOAD.unpack_folder.name / DOWNLOAD.file
     etcd.parent.mkdir(parents=True)
     shutil.copy(find_binary(), etcd)

@@ -1,21 +1,19 @@
 """Which etcd a cluster runs."""
 
 import os
-import sys
-from pathlib import Path
+import subprocess
+import tarfile
 
 import pytest
 
 from shoal.advice.packages import LinuxDistribution
 from shoal.cluster.layout import ClusterOptions, build_node_entries
-from shoal.cluster.live import etcd_binary
 from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume, etcd_binary_of_cluster
 from shoal.cluster.live.etcd_binary import (
     EtcdFailed,
     choose_etcd_binary,
     find_binary,
     install_instructions,
-    wheel_program_path,
 )
 from shoal.cluster.live.versions import parse_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
@@ -23,18 +21,18 @@ from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.stand_ins import stand_in
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def empty_cache(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
 
 
 @pytest.fixture
-def on_path(tmp_path, monkeypatch):
-    """Put one etcd of each version on PATH, behind the wheel's script as in a user's terminal."""
+def on_path(tmp_path, monkeypatch, empty_cache):
+    """Put one etcd of each version on PATH, and nothing else."""
 
     def put(*versions):
         made = [stand_in(tmp_path / each, "etcd", f"etcd Version: {each}") for each in versions]
-        monkeypatch.setenv("PATH", ":".join(str(each.parent) for each in (Path(sys.executable), *made)))
+        monkeypatch.setenv("PATH", ":".join(str(each.parent) for each in made))
         return made
 
     return put
@@ -47,49 +45,55 @@ def test_a_sound_etcd_on_path_wins(on_path, version):
 
 
 @pytest.mark.parametrize("version", ["3.3.25", "3.4.21", "3.5.0", "3.5.5"])
-def test_the_wheel_wins_over_an_unsound_one(on_path, version):
+def test_an_unsound_one_is_never_run(on_path, version):
     (unsound,) = on_path(version)
-    assert find_binary() == wheel_program_path("etcd")
-    assert choose_etcd_binary().passed_over[0] == f"{unsound} has version {version}"
+    with pytest.raises(EtcdFailed, match=f"{unsound} has version {version}, which can lose acknowledged"):
+        find_binary()
 
 
 def test_the_first_sound_one_wins_also_behind_a_broken_one(on_path):
     broken, _, sound, _ = on_path("broken", "3.5.2", "3.4.23", "3.6.1")
     stand_in(broken.parent, "etcd", "no such library", code=127)
     assert find_binary() == sound
-    assert choose_etcd_binary().passed_over[0] == f"{broken} --version fails: no such library"
 
 
 @pytest.mark.slow
-async def test_no_older_etcd_is_started_on_the_data_of_a_newer(on_path, tmp_path, monkeypatch):
-    on_path()
+async def test_no_other_etcd_is_started_on_the_data_of_a_real_one(tmp_path, monkeypatch):
+    real, path = choose_etcd_binary(), os.environ["PATH"]
+    other = stand_in(tmp_path / "other", "etcd", "etcd Version: 3.99.0")
     async with running_etcd(tmp_path / "member") as etcd:
         etcdctl(etcd, "put", "label", "clusterVersion9.9.0")
         etcd.kill()
-        (older,) = on_path("3.4.23")
-        assert find_binary() == older
+        monkeypatch.setenv("PATH", f"{other.parent}:{path}")
+        assert find_binary() == other
         etcd.start()
         await etcd.wait_ready()
         assert "clusterVersion9.9.0" in etcdctl(etcd, "get", "label")
         etcd.kill()
-        monkeypatch.setattr(etcd_binary, "wheel_program_path", lambda name: None)
-        with pytest.raises(EtcdFailed, match=r"etcd 3\.5 has written .*/member/data, .*put etcd 3\.5 on"):
+        monkeypatch.setenv("PATH", str(other.parent))
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+        minor = rf"3\.{real.version[1]}"
+        with pytest.raises(EtcdFailed, match=rf"etcd {minor} has written .*/member/data, .*/v{minor}\."):
             etcd.start()
 
 
-def test_an_etcd_in_the_working_directory_is_not_run(tmp_path, monkeypatch):
+def test_an_etcd_in_the_working_directory_is_not_run(tmp_path, monkeypatch, empty_cache):
     monkeypatch.chdir(stand_in(tmp_path, "etcd", "etcd Version: 3.6.0").parent)
     monkeypatch.setenv("PATH", ":.")
-    assert find_binary() == wheel_program_path("etcd")
-
-
-def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monkeypatch):
-    monkeypatch.setattr(etcd_binary, "wheel_program_path", lambda name: None)
-    _, unsound = on_path("3.3.25", "3.5.2")
-    assert find_binary() == unsound
-    on_path("3.3.25")
-    with pytest.raises(EtcdFailed, match=r"no etcd that Shoal can run \(.*etcd has version 3\.3\.25; .*\): "):
+    with pytest.raises(EtcdFailed, match="no etcd that Shoal can run"):
         find_binary()
+
+
+def test_the_command_for_the_makers_build_installs_both_programs(tmp_path):
+    """A mock of curl answers with an archive that is laid out as theirs."""
+    command = install_instructions(LinuxDistribution(""))
+    name = command.partition(".tar.gz")[0].rpartition("/")[2]
+    with tarfile.open(tmp_path / "release", "w:gz") as archive:
+        for program in ("etcd", "etcdctl"):
+            archive.add(stand_in(tmp_path / name, program, program), f"{name}/{program}")
+    script = f"curl() {{ cat ~/release; }}; {command}; etcd; etcdctl"
+    environment = {"HOME": str(tmp_path), "PATH": "/usr/bin:/bin"}
+    assert subprocess.check_output(["bash", "-ec", script], env=environment).split() == [b"etcd", b"etcdctl"]
 
 
 @pytest.mark.parametrize(
@@ -97,12 +101,15 @@ def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monke
     [
         (
             LinuxDistribution("debian", "bookworm"),
-            "sudo apt install etcd-server && sudo systemctl disable --now etcd",
+            "sudo apt install etcd-server etcd-client && sudo systemctl disable --now etcd",
         ),
         (LinuxDistribution("ubuntu", "noble"), "sudo apt install etcd-server"),
-        (LinuxDistribution("ubuntu", "jammy"), "on your PATH, for example from https://github.com/etcd-io"),
+        (
+            LinuxDistribution("ubuntu", "jammy"),
+            "curl -fsSL https://github.com/etcd-io/etcd/releases/download",
+        ),
         (LinuxDistribution("fedora"), "sudo dnf install etcd"),
-        (LinuxDistribution(""), "3.4.x from 3.4.22, or 3.5.6 or later"),
+        (LinuxDistribution("arch"), "tar -xz -C ~/.local/bin"),
     ],
 )
 def test_the_remedy_names_no_package_that_is_too_old(system, words):
@@ -110,10 +117,8 @@ def test_the_remedy_names_no_package_that_is_too_old(system, words):
 
 
 @pytest.fixture
-def stopped(tmp_path, monkeypatch):
+def stopped(tmp_path, empty_cache):
     """Give a function that returns a stopped cluster, on whose data this version of etcd has run."""
-    wheel = stand_in(tmp_path / "wheel", "etcd", "etcd Version: 3.5.1")
-    monkeypatch.setattr(etcd_binary, "wheel_program_path", lambda name: wheel)
 
     def make(text):
         version = parse_version(text)
@@ -132,11 +137,9 @@ def stopped(tmp_path, monkeypatch):
     ("last", "installed", "chosen", "words"),
     [
         ("3.4.23", "3.5.16 3.4.23", "3.4.23", ""),
-        ("3.5.1", "3.6.5 3.4.23", "3.5.1", ""),
+        ("3.5.1", "3.6.5 3.5.1 3.5.16", "3.5.16", "it ran on etcd 3.5.1 before."),
         ("3.4.23", "3.4.30", "3.4.30", "it ran on etcd 3.4.23 before."),
         ("3.4.23", "3.7.1 3.6.5 3.5.16", "3.5.16", "etcd 3.4 can no longer open its data"),
-        ("3.4.23", "3.5.2", "3.5.2", "can lose acknowledged writes"),
-        ("3.5.16", "3.7.1 3.6.5 3.4.23", "3.5.1", "can lose acknowledged writes"),
         ("3.5.32", "3.7.1 3.6.5", "3.6.5", "etcd 3.5 can no longer open its data"),
     ],
 )
@@ -151,13 +154,13 @@ def test_a_resume_takes_an_etcd_that_supports_the_data_and_names_a_change(
 
 
 @pytest.mark.parametrize(
-    ("last", "installed"), [("3.4.23", "3.6.5"), ("3.6.5", "3.7.1"), ("3.6.11", "3.8.0")]
+    ("last", "installed"),
+    [("3.4.23", "3.6.5"), ("3.4.23", "3.5.2"), ("3.5.1", "3.5.1"), ("3.6.5", "3.7.1"), ("3.6.11", "3.8.0")],
 )
 def test_a_resume_is_refused_without_a_safe_etcd(last, installed, stopped, on_path):
     on_path(installed)
-    with pytest.raises(ClusterError, match=f"put etcd {last[:3]} on your PATH") as raised:
+    with pytest.raises(ClusterError, match=f"curl .*/download/v{last[:3]}"):
         choose_etcd_to_resume(stopped(last))
-    assert ("To move for good to etcd 3.5.1" in str(raised.value)) == (last == "3.4.23")
 
 
 def test_a_cluster_finds_its_etcd_from_another_shell_unless_a_stranger_has_put_it_there(
@@ -171,7 +174,8 @@ def test_a_cluster_finds_its_etcd_from_another_shell_unless_a_stranger_has_put_i
         monkeypatch.setattr(os, "getuid", lambda: 0)
     else:
         os.chown(own.parent, 1, 1)
-    assert choose_etcd_to_resume(cluster)[0].version == (3, 5, 1)
+    with pytest.raises(ClusterError, match="no etcd here is safe"):
+        choose_etcd_to_resume(cluster)
 
 
 def test_a_running_cluster_starts_no_member_with_a_replaced_etcd(stopped):

@@ -14,7 +14,7 @@ COUNTER = str(PROGRAMS / "counter.js")
 @pytest.mark.parametrize(
     ("says", "code", "refusal"),
     [
-        ("v10.19.0", 0, r"this machine's Node.js is too old: .* version 10.19.0, and Shoal needs 12.22"),
+        ("v24.21.0", 0, r"this machine's Node.js is too old: .* version 24.21.0, and Shoal needs 26"),
         ("libnode.so is missing", 127, r"this machine's Node.js does not work .*libnode.so is missing"),
     ],
 )
@@ -26,13 +26,13 @@ def test_an_unusable_node_js_is_refused(tmp_path, monkeypatch, command, says, co
 
 def test_a_missing_node_js_is_named_with_its_remedy(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(StartError, match=r"needs Node.js, which is not installed: .*install node"):
+    with pytest.raises(StartError, match=r"needs Node.js 26, which is not installed: .*nodejs.org"):
         choose(COUNTER, [])
 
 
 @pytest.mark.slow
 def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
-    """Node.js 12 cannot list what it is busy with, and the list of Node.js 26 lacks some jobs."""
+    """Node.js leaves some jobs out when it lists what it is busy with."""
     program = tmp_path / "program.js"
     program.write_text("""
         const fs = require('fs')
@@ -58,7 +58,7 @@ def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
           const [crypto, large] = [require('crypto'), Buffer.alloc(1e6)]
           await new Promise(resolve => require('zlib').gzip(large, resolve))
           await require('util').promisify(crypto.generateKeyPair)('ed25519').then(keys => keys.publicKey.type)
-          if (crypto.webcrypto) await crypto.webcrypto.subtle.digest('SHA-256', large)
+          await crypto.webcrypto.subtle.digest('SHA-256', large)
           const isAtOnce = performance.now() - begun < 0.01
           answer(message, { type: 'echo_ok', echo: isAtOnce ? message.body.echo : 'time has passed' })
         })

@@ -57,13 +57,12 @@ class _TunnelConnection(redis.Connection):
     """A connection over a socket that is already open. It cannot reconnect."""
 
     def __init__(self, tunnel: socket.socket) -> None:
-        resp2 = {"protocol": 2} if redis.VERSION >= (5,) else {}  # earlier versions have no other protocol
         super().__init__(  # type: ignore[no-untyped-call]
             socket_timeout=None,
             parser_class=_Parser,
             # The usual handshake sends commands before the session has logged in.
             redis_connect_func=lambda _: self._parser.on_connect(self),
-            **resp2,
+            protocol=2,
         )
         self._tunnel = tunnel
 

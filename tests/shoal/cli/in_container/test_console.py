@@ -76,6 +76,9 @@ def test_pytest_prefers_the_users_packages_also_after_a_restart(tmp_path):
     prepare_python_environment(tmp_path / "venv")
     (packages,) = tmp_path.glob("venv/lib/*/site-packages")
     (packages / "click.py").write_text("IS_MINE = True")
+    for link in tmp_path.glob("venv/bin/python*"):  # the next image has its Python elsewhere
+        link.unlink()
+        link.symlink_to("/nowhere/python3")
     prepare_python_environment(tmp_path / "venv")
     (tmp_path / "test_it.py").write_text("def test(): import click, yaml; assert click.IS_MINE")
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

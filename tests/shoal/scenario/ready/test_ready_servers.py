@@ -1,6 +1,6 @@
 """Each ready client reads, writes and meets failures with one real server, without a cluster.
 
-These tests also run with the oldest drivers (requirements/oldest.lock).
+tests/e2e/test_other_releases.py repeats these tests with the oldest drivers.
 """
 
 import asyncio
