@@ -1,6 +1,6 @@
 # Shell functions for the scripts that install a minimal Debian in the folder $root (minimal_debian.py).
 
-inside() { chroot "$root" env -i PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
+inside() { chroot "$root" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
 
 # bootstrap SUITE MIRROR ARGUMENT...: installs the base system, and runs `apt-get install ARGUMENT...` in it.
 bootstrap() {

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cluster.live.etcd_binary import is_free_of_data_loss_bugs
+from shoal.cluster.live.versions import parse_version
 from shoal.course.loading.load import find, load
 from shoal.course.teacher.autograder import write_autograder
 from tests.support.choice import one_in
@@ -23,9 +25,10 @@ MOCKS = {
     "tar": "",
     "node": "",
     "uname": 'echo "$MACHINE"',
-    "curl": f"printf '{DOWNLOAD.decode()}' >node.tar.xz",
-    "python3": "exit 1",  # 3.10, as on Ubuntu 22.04
-    "python3.11": "mkdir -p venv/bin; cp mocks/pip mocks/python venv/bin",
+    "curl": f"printf '{DOWNLOAD.decode()}' >archive",
+    "python3": "mkdir -p uv/bin; cp mocks/pip mocks/uv uv/bin",
+    "uv": "mkdir -p opt/python/cpython-3.15.3-linux/bin; cp mocks/python3.15 opt/python/cpython-*/bin",
+    "python3.15": "mkdir -p venv/bin; cp mocks/pip mocks/python venv/bin",
     "pip": "",
     "python": "",
 }
@@ -45,7 +48,7 @@ def set_up(script: str, folder: Path, machine: str = "x86_64") -> tuple[int, str
     for name, body in MOCKS.items():
         (folder / "mocks" / name).write_text(f'#!/bin/sh\necho "{name} $*" >&2\n{body}\n')
         (folder / "mocks" / name).chmod(0o700)
-    (folder / "setup.sh").write_text(script.replace("/usr/local/bin/node", "node"))
+    (folder / "setup.sh").write_text(script.replace("/usr/local/bin/node", "node").replace("/opt/", "opt/"))
     environment = {**os.environ, "PATH": f"{folder}/mocks:{os.environ['PATH']}", "MACHINE": machine}
     done = subprocess.run(["bash", folder / "setup.sh"], env=environment, capture_output=True, text=True)
     return done.returncode, done.stderr
@@ -66,7 +69,7 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
     [major] = re.findall(rf"^curl .* https://nodejs.org/dist/v(\d+)\S+-linux-{platform}.tar.xz$", said, re.M)
     assert int(major) >= 26
     assert re.search(r"^apt-get install .* libatomic1$", said, re.M)
-    assert re.search(r"^apt-get install .* python3.11-venv$", said, re.M)
+    assert re.search(r"^uv python install .* 3.15\npython3.15 -m venv venv$", said, re.M)
     assert re.search(r"^pip install .*--require-hashes --requirement requirements.txt$", said, re.M)
 
 
@@ -85,6 +88,14 @@ def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path:
         for download in ("docker.io", "nodejs.org", "jdk-headless", "rustc", "go.txt")
         if download in said
     } == installed
+
+
+def test_a_lab_with_real_programs_gets_a_sound_etcd(files: dict[str, str], tmp_path: Path) -> None:
+    script = re.sub(r"\b[0-9a-f]{64}\b", hashlib.sha256(DOWNLOAD).hexdigest(), files["setup.sh"])
+    code, said = set_up(script.replace("answer=program", "answer=real"), tmp_path)
+    assert code == 0, said
+    [version] = re.findall(r"^tar .* /usr/local/bin .* etcd-v(\S+)-linux-amd64/etcd$", said, re.M)
+    assert is_free_of_data_loss_bugs(parse_version(version))
 
 
 def test_a_lab_takes_its_rules_along(tmp_path: Path) -> None:

@@ -17,7 +17,6 @@ system() {
     unpack arm64 "$arm" "$* linux-image-arm64-16k"
     mount_arm
     inside ldconfig
-    inside sh -c 'python3 -m compileall -q /usr/lib/python3.* && python3 -m compileall -q -s /mnt -p / /mnt/usr/lib/python3.*'
     release=$(ls "$arm/usr/lib/modules")
     initrd /mnt "$release" >"$folder/$suite.initrd"
     mv "$arm/boot/vmlinuz-$release" "$folder/$suite.linux"
@@ -55,6 +54,7 @@ mount_arm() {
 
 disk() {
     mount_arm
+    inside sh -c 'python3 -m compileall -qq -s /mnt -p / /mnt/usr/local/lib/python3.* || true'
     install_checkout "$1"
     remove_checkout "$arm"
     chown 1000:1000 "$arm/opt/shoal"

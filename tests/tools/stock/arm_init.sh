@@ -1,6 +1,6 @@
 #!/bin/bash
 # Process 1 of the arm64 machine, which has no systemd. It offers a shell of root on the virtual serial port.
-export PATH=/usr/sbin:/usr/bin HOME=/root
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t cgroup2 none /sys/fs/cgroup

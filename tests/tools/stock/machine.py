@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.support import debian, readme
+from tests.support import conda, debian, readme
 from tests.support.compilers import GO
 from tests.support.debian import Say
 from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, require
@@ -35,7 +35,7 @@ class Board:
 
 X86 = Board("qemu-system-x86_64", "-cpu Nehalem -m 2G", "ttyS0")
 ARM = Board("qemu-system-aarch64", "-machine virt -cpu neoverse-n1 -m 4G", "ttyAMA0")
-ARM_PACKAGES = ("etcd-server", "redis-server", "catatonit", "nodejs", "default-jdk-headless", "rustc")
+ARM_PACKAGES = ("etcd-server", "etcd-client", "redis-server", "catatonit", "default-jdk-headless", "rustc")
 """What the set-up would download for the wrong architecture, and the languages of the labs."""
 
 
@@ -45,6 +45,7 @@ def built(say: Say) -> Iterator[Path]:
     _require({X86.emulator: "qemu-system-x86"})
     system = Installation(debian.cache() / "stock", Path(__file__).with_name("build.sh"))
     with system.reserved("trixie", _packages(), say):
+        conda.install(conda.PYTHON, system.folder / "root")
         shutil.rmtree(system.folder / "root" / KIT, ignore_errors=True)
         write_kit(system.folder / "root" / KIT, say)
         say("putting the checkout on the disk")
@@ -58,6 +59,9 @@ def built_for_arm(say: Say) -> Iterator[Path]:
     _require({ARM.emulator: "qemu-system-arm", "mmdebstrap": "mmdebstrap"})
     system = Installation(debian.cache() / "stock-arm", Path(__file__).with_name("arm.sh"))
     with system.reserved("trixie", [*_packages(), *ARM_PACKAGES], say):
+        for package in (conda.PYTHON, conda.NODE_JS):
+            conda.install(package, system.folder / "x86/root")
+            conda.install(package, system.folder / "root", "--platform=linux-aarch64")
         say("putting the checkout on the disk of the arm64 machine")
         system.build("disk", str(CHECKOUT), GO)
         yield system.folder
