@@ -48,7 +48,7 @@ class Installed:
             },
             capture_output=True,
             text=True,
-            timeout=100,
+            timeout=300,
         )
         assert ran.returncode == 0, ran.stdout + ran.stderr
         return getattr(ran, stream)
@@ -98,6 +98,20 @@ def test_the_tour_works(installed: Installed) -> None:
     paths = re.findall(r"\S+\.(?:md|py)\b", said)
     assert len(paths) >= 2
     assert [path for path in paths if not (installed.folder / path).is_file()] == []
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_git_url_installs_with_the_newest_packages_and_runs_the_tour(tmp_path_factory) -> None:
+    source, environment = copy_sources(tmp_path_factory.mktemp("git") / "shoal"), tmp_path_factory.mktemp("e")
+    git = ["git", "-C", source, "-c", "user.name=Ada", "-c", "user.email=ada@example.org"]
+    for words in ("init -q", "add --all", "commit -qm first"):
+        subprocess.run([*git, *words.split()], check=True)
+    venv.create(environment, with_pip=False)
+    pip = [sys.executable, "-m", "pip", "--python", environment / "bin/python", "install", "--quiet"]
+    subprocess.run([*pip, f"git+{source.as_uri()}"], check=True)
+    installed = Installed(tmp_path_factory.mktemp("work"), environment, tmp_path_factory.mktemp("h"))
+    assert "checks passed" in installed.run("shoal", "demo")
 
 
 @pytest.mark.long

@@ -19,6 +19,7 @@ from shoal.cli.tour.scenes import SCENES
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
+from shoal.cluster.live import etcd_binary
 from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
 from shoal.machine.installation import manual_page
@@ -94,6 +95,11 @@ def _play_tour(tour: Tour) -> None:
 
     Raises TourEnded, EngineApiError, ClusterError.
     """
+    try:  # the cluster has no internet, so it cannot download them
+        etcd_binary.find_binary("etcd")
+        etcd_binary.find_binary("etcdctl")
+    except etcd_binary.EtcdFailed as error:
+        raise ClusterError(str(error)) from None
     progress, begun = ClusterStartProgress(), time.monotonic()
 
     def on_progress(cluster: Cluster) -> None:
