@@ -66,7 +66,7 @@ SCENARIO = """
 title: A program with threads, sockets and files
 nodes: 1
 containers:
-  app: {image: python, files: ., command: [python, program.py]}
+  app: {on: node-1, image: python, files: ., command: [python, program.py]}
 lasts: 3s
 judge: [{printed: read WORD in 2026, at_least: 1, containers: [app]}]
 """
