@@ -8,8 +8,6 @@ exit code. The second is the guard. It has a group of its own, because it must s
 the command. It adopts them, because Yama lets only an ancestor read their memory. The third is the command.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

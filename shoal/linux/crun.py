@@ -7,8 +7,6 @@ So crun starts a container with this machine's files mounted at /machine. A smal
 makes /machine the root directory, and executes the wanted command.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -3,8 +3,6 @@
 It uses seccomp's user-space notifications: see seccomp_unotify(2).
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import struct

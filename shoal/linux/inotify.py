@@ -1,7 +1,5 @@
 """Reads the changes of files and folders from the kernel. Source: inotify(7)."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import struct

@@ -1,7 +1,5 @@
 """Brings a network interface up (netdevice(7))."""
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import struct

@@ -3,8 +3,6 @@
 Sources: sock_diag(7) and proc(5).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

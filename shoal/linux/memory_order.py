@@ -4,8 +4,6 @@ x86-64 lets only a load overtake a store, which is harmless when a flag hands da
 accesses, so it needs a barrier after such a flag is read, and before it is written.
 """
 
-from __future__ import annotations
-
 import ctypes
 import functools
 import platform

@@ -7,8 +7,6 @@ The program is the first process of a PID namespace, and ends when its channel c
 process in the namespace, and no other (pid_namespaces(7)).
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os
