@@ -20,7 +20,7 @@ FILE_BYTES_MAX = 1 << 20
 """The search delays a start. Of a larger file only the beginning is read, and the result is incomplete."""
 SOURCE_SUFFIXES = (".py", ".sh")
 _IMPORT = re.compile(
-    r"""(?:^|[;:'"])[ \t]*(?:from[ \t]+([\w.]+)[ \t]+import\b|import[ \t]+([\w., \t]+))"""
+    r"""(?:^|[;:'"])[ \t]*(?:lazy[ \t]+)?(?:from[ \t]+([\w.]+)[ \t]+import\b|import[ \t]+([\w., \t]+))"""
     r"""|\b(?:import_module|__import__)\(\s*\\?['"](\w+)"""
     r"""|\bpython[\d.]*(?:\s+-[A-Za-z]+)*\s+-m\s*(\w+)""",
     re.MULTILINE,

@@ -53,6 +53,8 @@ def run_shoal(*words):
         ["python", "-c", "try: import yaml.loader\nexcept ImportError: pass"],
         ["sh", "-c", "cd /app && python3 -c 'from yaml.loader import Loader'"],
         ["python", "-c", "__import__('yaml')"],
+        ["python", "-c", "lazy import yaml"],
+        ["python", "-c", "lazy from yaml import safe_load"],
         ["python", "-u", "-m", "yaml"],
     ],
 )
