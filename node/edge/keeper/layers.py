@@ -129,7 +129,7 @@ def _safe_relative_path(name: str) -> str:
     return path
 
 
-def unpack(pipe: io.BufferedReader, *, is_layer: bool) -> tuple[int, bool]:
+def unpack(pipe: io.BufferedReader[io.FileIO], *, is_layer: bool) -> tuple[int, bool]:
     """Extract a tar stream into "/", after the caller has chrooted into the target directory.
 
     With ``is_layer``, owners are kept and whiteout entries are converted for overlayfs. Otherwise all files
