@@ -113,6 +113,7 @@ def test_an_image_id_is_no_version_of_a_built_in_image(sh):
     sh(f"fails docker pull {name}; fails docker image inspect {name[:20]}")
 
 
+@pytest.mark.long
 def test_a_built_in_image_finds_all_addresses_of_a_name(sh):
     said = sh("docker run --rm --add-host a:192.0.2.1 --add-host a:192.0.2.2 host getent hosts a")
     assert said.split()[::2] == ["192.0.2.1", "192.0.2.2"]

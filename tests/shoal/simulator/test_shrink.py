@@ -58,7 +58,12 @@ def test_many_seeds_are_played_in_processes_of_their_own() -> None:
 
 @pytest.mark.parametrize(
     ("name", "steps"),
-    [("FORGETS", 4), ("EXPECTS_THE_FAULT", 2), ("NEEDS_THE_RETURN", 3), ("EXPECTS_ANOTHER_ANSWER", 3)],
+    [
+        ("FORGETS", 4),
+        ("EXPECTS_THE_FAULT", 2),
+        ("NEEDS_THE_RETURN", 3),
+        pytest.param("EXPECTS_ANOTHER_ANSWER", 3, marks=pytest.mark.long),
+    ],
 )
 def test_the_repaired_program_passes_the_shrunk_scenario(name: str, steps: int) -> None:
     scenario = parse(getattr(repairs, name))

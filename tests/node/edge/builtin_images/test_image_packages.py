@@ -86,6 +86,7 @@ def netshoot_has(program: str, cache: Path, *prefix: str) -> bool:
     return {"True\n": True, "False\n": False}[said]
 
 
+@pytest.mark.long
 def test_tools_that_were_out_of_reach_come_later(archive: Path, cache: Path) -> None:
     away = (archive / "greeter.deb").rename(archive / "away")
     assert not netshoot_has("greeter", cache)

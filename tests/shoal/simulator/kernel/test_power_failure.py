@@ -63,7 +63,7 @@ def test_what_was_synced_survives(play_programs: Play) -> None:
 
 
 def test_what_was_not_synced_can_be_lost(play_programs: Play) -> None:
-    outcomes = [after_a_power_failure(play_programs, COUNTER, seed) for seed in range(8)]
+    outcomes = (after_a_power_failure(play_programs, COUNTER, seed) for seed in range(8))
     assert any(said != f"begins with {kept}" for kept, said in outcomes)
 
 
