@@ -5,7 +5,7 @@
 #   dev.lock       the same versions, and what checks and tests need beside them
 #   docs.lock      the same again, and what builds the documentation site
 #
-# Run by hand: `make lock` when pyproject.toml asks for something new, `make lock ARGS=--upgrade` for newer versions
+# Run it by hand when pyproject.toml asks for something new, and with --upgrade for newer versions
 # of everything. A lock must not depend on the machine it was made on: its settings for indexes are left out.
 set -eu
 cd "$(dirname "$0")/.."
@@ -20,7 +20,7 @@ unset UV_FIND_LINKS UV_INDEX UV_DEFAULT_INDEX UV_INDEX_URL UV_EXTRA_INDEX_URL
 
 compile() {
     "$scratch/venv/bin/uv" pip compile --quiet --no-config --system-certs --python "$scratch/venv/bin/python" \
-        --python-version "$(cat .python-version)" --generate-hashes --custom-compile-command 'make lock' "$@" pyproject.toml
+        --python-version "$(cat .python-version)" --generate-hashes --custom-compile-command 'sh requirements/compile.sh' "$@" pyproject.toml
 }
 # Shoal is installed without build isolation, so these locks have the requirements of the build too.
 compile_with_build() {

@@ -3,7 +3,7 @@
 Fewer rules could filter the same packets. But a program on the host network lists Docker's chains, and adds
 its own rules to them, as to DOCKER-USER. So the names of the chains and the order of the rules are Docker's.
 
-The script swarm/host-views of `make differential` compares them with those of a real engine.
+The script swarm/host-views of tests/tools/differential compares them with those of a real engine.
 """
 
 from collections.abc import Iterator

@@ -168,7 +168,9 @@ def test_the_locks_fit_the_bounds(lock: str, extras: tuple[str, ...]) -> None:
     locked = dict(re.findall(r"^([\w-]+)==(\S+)", (ROOT / f"requirements/{lock}.lock").read_text(), re.M))
     optional = [line for extra in extras for line in PROJECT["optional-dependencies"][extra]]
     for needed in map(Requirement, [*PROJECT["dependencies"], *optional]):
-        assert locked[canonicalize_name(needed.name)] in needed.specifier, f"run `make lock` for {needed}"
+        assert locked[canonicalize_name(needed.name)] in needed.specifier, (
+            f"run `sh requirements/compile.sh` for {needed}"
+        )
 
 
 def test_aiomqtt_3_is_not_installed() -> None:

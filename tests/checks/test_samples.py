@@ -1,4 +1,4 @@
-"""Every sample output and picture of the manual is as `make samples` has written it."""
+"""Every sample output and picture of the manual is as tests/tools/samples has written it."""
 
 import subprocess
 import sys
@@ -28,7 +28,9 @@ def test_the_output_on_a_page_comes_from_a_run(page: Path) -> None:
 
 def test_every_picture_comes_from_a_run() -> None:
     files = {*pictures.FOLDER.iterdir(), *pictures.PICTURES}
-    assert [file.name for file in files if not pictures.is_intact(file)] == [], "run make samples ONLY=stale"
+    assert [file.name for file in files if not pictures.is_intact(file)] == [], (
+        "run python -m tests.tools.samples stale"
+    )
 
 
 def test_every_gap_is_marked() -> None:

@@ -121,15 +121,14 @@ def test_a_failure_stays_a_failure(checkout: Path, target: str):
     assert ENDING in screen
 
 
-@pytest.mark.parametrize("target", ["test", "test-all"])
 @pytest.mark.parametrize(
     ("first", "second", "passes"),
     [(0, 0, True), (0, 5, True), (5, 0, True), (5, 5, False), (1, 0, False), (1, 5, False), (0, 1, False)],
 )
-def test_one_phase_may_be_empty_and_none_may_fail(checkout: Path, target, first, second, passes):
+def test_one_phase_may_be_empty_and_none_may_fail(checkout: Path, first, second, passes):
     phases = f"echo a phase; [ -e begun ] && exit {second}; : >begun; exit {first}"
     write_program(checkout / ".venv/bin/shoal", phases)
-    code, screen = make(checkout, f"{target} ONLY=tests/node", "")
+    code, screen = make(checkout, "test-all ONLY=tests/node", "")
     assert (code == 0, screen.count("a phase")) == (passes, 2)
 
 

@@ -1,4 +1,4 @@
-"""Generated network faults agree with their model on each data path. `make explore FAULTS=300` plays more."""
+"""Generated network faults agree with their model on each data path. tests/tools/fault_model plays more."""
 
 from collections.abc import Iterable
 from itertools import count

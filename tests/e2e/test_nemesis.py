@@ -1,4 +1,4 @@
-"""Users and faults at once leave a swarm whole: a short round of what `make nemesis` does for minutes."""
+"""Users and faults at once leave a swarm whole: a short round of what tests/tools/nemesis does."""
 
 import pytest
 

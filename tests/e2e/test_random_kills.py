@@ -1,7 +1,7 @@
 """Kills all processes of a busy cluster at random moments. It resumes with all that it has confirmed.
 
 The long form has 200 kills: at work, during a shutdown, during `shoal stop`, and during `shoal up`.
-The kernel's cache survives a kill, so `make stock` tests a power failure.
+The kernel's cache survives a kill, so tests/tools/stock tests a power failure.
 """
 
 import random

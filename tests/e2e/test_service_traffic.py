@@ -50,7 +50,7 @@ for opened in itertools.count(1):
                 if time.monotonic() > next_word:
                     next_word = time.monotonic() + 0.1
                     print(number, opened, *answer[1:], flush=True)
-                time.sleep(0.002)  # leaves the only processor of `make stock` to the test's commands
+                time.sleep(0.002)  # leaves the only processor of tests/tools/stock to the test's commands
     except OSError:
         time.sleep(0.1)
 """

@@ -24,12 +24,12 @@ LONGEST = (
     *("test_live_scenarios.py", "test_incident_pages.py", "test_pages.py", "test_try_findings.py"),
 )
 """The files that take longest, and whose tests share no live cluster."""
-TEST_PROCESSES = 3
-"""How many processes the Makefile runs side by side."""
+TEST_PROCESSES = 4
+"""How many processes `make test-all` runs side by side."""
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Spare the last phase of `make test` from importing hundreds of files that have no test for it."""
+    """Spare the last phase of `make test-all` from importing hundreds of files that have no test for it."""
     is_test_file = collection_path.match("test_*.py")
     if is_test_file and config.option.markexpr.startswith("alone") and not _names_alone(collection_path):
         return True
@@ -61,7 +61,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if item.get_closest_marker("alone") and not _names_alone(item.path):
             raise pytest.UsageError(f"{item.nodeid} would never run: write pytest.mark.alone in its own file")
-        if item.get_closest_marker("release"):
+        if item.get_closest_marker("release") or item.get_closest_marker("alone"):
             item.add_marker(pytest.mark.long)
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())

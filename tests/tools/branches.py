@@ -1,4 +1,6 @@
-"""`make explore BRANCHES=100`: compares branches of programs in C, Go and Java with their runs from boot.
+"""Compares branches of programs in C, Go and Java with their runs from boot.
+
+    python -m tests.tools.branches 100
 
 Equal runs have the same system calls at the same times, and the same result, logs and recording.
 """

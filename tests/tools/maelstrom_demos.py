@@ -1,4 +1,6 @@
-"""`make maelstrom DEMOS=FOLDER`: the demo programs of Maelstrom itself, each for its workload.
+"""Runs the demo programs of Maelstrom itself, each for its workload.
+
+    python -m tests.tools.maelstrom_demos FOLDER
 
 FOLDER is a checkout of https://github.com/jepsen-io/maelstrom. Programs of languages that are not installed
 are left out, and the table says why. This tool builds nothing: first build the programs in Go and Java,
@@ -67,7 +69,10 @@ def main(arguments: list[str]) -> int:
         "".join(arguments[1:]),
     )
     if folder is None or not folder.is_dir():
-        print("name a checkout of jepsen-io/maelstrom: make maelstrom DEMOS=FOLDER", file=sys.stderr)
+        print(
+            "name a checkout of jepsen-io/maelstrom: python -m tests.tools.maelstrom_demos FOLDER",
+            file=sys.stderr,
+        )
         return 2
     rows, failed = [], 0
     for program, workload, fault in DEMOS:

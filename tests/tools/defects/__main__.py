@@ -1,4 +1,4 @@
-"""`make explore`: every planted defect, by which invariant it is found, and after how many seeds.
+"""Prints for each planted defect which invariant finds it, and after how many seeds.
 
 python -m tests.tools.defects [--only NAME] [--seeds COUNT|RANGES] [--healthy N] [--json] [--docs]
 """
@@ -16,7 +16,7 @@ from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import NAMES, Find, alone, explore, ordinary, scenario, showing
 
 DOCUMENT = Path(__file__).parents[3] / "docs/reference/experiments/invariants.md"
-BEGIN, END = "<!-- make explore ARGS=--docs writes from here ... -->", "<!-- ... to here -->"
+BEGIN, END = "<!-- python -m tests.tools.defects --docs writes from here ... -->", "<!-- ... to here -->"
 PASSAGE = """
 
 | invariant | rule | planted bugs that it finds |
@@ -60,7 +60,9 @@ def main(arguments: list[str]) -> int:
 
 
 def _options(arguments: list[str]) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="make explore", description=str(__doc__).partition("\n")[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.tools.defects", description=str(__doc__).partition("\n")[0]
+    )
     parser.add_argument("--only", default="", metavar="NAME", choices=["", *DEFECTS])
     parser.add_argument("--seeds", default="20", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25")
     parser.add_argument("--healthy", type=int, default=10, help="played of each scenario without a defect")

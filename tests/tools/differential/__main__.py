@@ -1,4 +1,4 @@
-"""`make differential`: the same docker commands on a real engine and on a simulated one, and what differs.
+"""Runs the same docker commands on a real engine and on a simulated one, and prints what differs.
 
 Exit code 0: nothing differs but what is meant; 1: something does, or a listed difference no longer occurs;
 2: the comparison could not be made. An engine of another major version than the imitated one judges nothing.
@@ -40,7 +40,9 @@ COMMANDS = {
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """The exit code."""
-    parser = argparse.ArgumentParser(prog="make differential", description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.tools.differential", description=__doc__.split("\n")[0]
+    )
     parser.add_argument("scripts", nargs="*", metavar="SCRIPT", help="only these scripts, by name")
     parser.add_argument("--json", action="store_true", help="print everything as JSON")
     options = parser.parse_args(arguments)
@@ -81,7 +83,7 @@ def _check_machine() -> None:
         if shutil.which(command) is None:
             raise packages.NoEngine(f"the command {command} is missing: install the package {package}")
     if os.geteuid() != 0:
-        raise packages.NoEngine("a real engine needs root: sudo make differential")
+        raise packages.NoEngine("a real engine needs root: run it with sudo")
 
 
 def _compare(scripts: list[Script], status: Status, told: Console) -> tuple[str, Judge, list[Comparison]]:

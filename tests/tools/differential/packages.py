@@ -53,7 +53,7 @@ def find(say: Say) -> Tree:
     cache = debian.cache() / "engines"
     cache.mkdir(parents=True, exist_ok=True)
     with (cache / "lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # `make compose-test` may be filling the same cache
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests/tools/compose may be filling the same cache
         return _find_or_fetch(cache, say)
 
 

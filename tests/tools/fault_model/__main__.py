@@ -1,4 +1,4 @@
-"""`make explore FAULTS=300`: python -m tests.tools.fault_model SEEDS [--paths PATH ...]"""
+"""Compares network faults with their model: python -m tests.tools.fault_model SEEDS [--paths PATH ...]"""
 
 import argparse
 import sys
@@ -12,7 +12,7 @@ from tests.tools.fault_model.paths import PATHS, explore
 
 def main(arguments: list[str]) -> int:
     """Exit code 0 if all cases agree with the model."""
-    parser = argparse.ArgumentParser(prog="make explore")
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.fault_model")
     parser.add_argument("seeds", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25, 7-7")
     parser.add_argument("--paths", nargs="+", choices=[*PATHS, *launched.LAUNCHES], default=PATHS)
     options = parser.parse_args(arguments)

@@ -1,4 +1,4 @@
-"""`make explore VERDICTS=10000`: python -m tests.tools.known_truth SEEDS [--jobs N] [--undecided]"""
+"""Checks verdicts against known truth: python -m tests.tools.known_truth SEEDS [--jobs N] [--undecided]"""
 
 import argparse
 import multiprocessing
@@ -16,7 +16,7 @@ UNDECIDED_MAX = 0.05
 
 def main(arguments: list[str]) -> int:
     """Exit code 0 if no run breaks a property, and few are undecided."""
-    parser = argparse.ArgumentParser(prog="make explore")
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.known_truth")
     parser.add_argument("seeds", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--undecided", action="store_true", help="print the undecided runs without a stall")

@@ -1,4 +1,4 @@
-"""`make nemesis`: users and faults against one cluster, for some minutes. Exit code 1 if something was found.
+"""Runs users and faults against one cluster, for some minutes. Exit code 1 if something was found.
 
 python -m tests.tools.nemesis [--seconds 300] [--seed 1] [--nodes 5] [--simulated] [--log FILE]
 """
@@ -14,7 +14,7 @@ from tests.tools.nemesis.worlds import live, simulated
 
 def main() -> int:
     """Run the stress test and print a summary."""
-    parser = argparse.ArgumentParser(prog="make nemesis")
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.nemesis")
     parser.add_argument("--seconds", type=float, default=300.0)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--nodes", type=int, default=5)

@@ -1,4 +1,4 @@
-"""`make explore PROGRAMS=...`: plays users' programs with many seeds, and counts what is found.
+"""Plays users' programs with many seeds, and counts what is found.
 
 python -m tests.tools.programs_under_test [NAME ...] [--seeds 1-1000] [--processes 2] [--story]
 
@@ -50,7 +50,9 @@ def main(arguments: list[str]) -> int:
 
 
 def _options(arguments: list[str]) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="make explore", description=str(__doc__).partition("\n")[0])
+    parser = argparse.ArgumentParser(
+        prog="python -m tests.tools.programs_under_test", description=str(__doc__).partition("\n")[0]
+    )
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(NAMES))
     parser.add_argument("--seeds", default="1-200", help="one seed, or ranges: 1-100 or 3,7,20-25")
     parser.add_argument("--processes", type=int, default=2)

@@ -7,7 +7,8 @@ No problem was found in pycrdt 0.14.13. pysyncobj 0.3.17 lost no confirmed chang
 - `get` reads the member's own copy, so it can be stale. That is by design.
 - A member logs "state machine may have diverged" when it replaces entries with identical ones.
 
-`make explore PROGRAMS=pysyncobj SEEDS=1-1000` lists those seeds. `SEEDS=5 ARGS=--story` prints one run.
+`python -m tests.tools.programs_under_test pysyncobj --seeds 1-1000` lists those seeds.
+`--seeds 5 --story` prints one run.
 """
 
 from collections.abc import Callable

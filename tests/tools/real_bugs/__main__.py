@@ -1,4 +1,4 @@
-"""The command behind `make explore BUGS=...`."""
+"""Searches for published bugs: python -m tests.tools.real_bugs all"""
 
 import json
 import subprocess

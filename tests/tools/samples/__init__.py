@@ -1,1 +1,1 @@
-"""`make samples`: renews the sample outputs and the pictures of the manual from real runs. See README.md."""
+"""Renews the sample outputs and the pictures of the manual from real runs. See README.md."""

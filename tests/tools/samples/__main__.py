@@ -35,7 +35,7 @@ def renew_page(page: Path, *, only_stale: bool, reuse: bool) -> None:
         renewed = sample.renewed(outputs_of(sample.script, reuse=reuse))
         text = page.read_text()  # a run can take minutes, during which its author goes on writing
         if sample.source not in text:
-            raise SampleError("the sample was edited during its run; try again with ARGS=--reuse")
+            raise SampleError("the sample was edited during its run; try again with --reuse")
         page.write_text(text.replace(sample.source, renewed, 1))
 
 
@@ -55,7 +55,7 @@ def selected(names: Sequence[str]) -> list[Path]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="make samples", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.samples", description=__doc__)
     parser.add_argument("only", nargs="*", help=f"pages, pictures, or the word {STALE}")
     parser.add_argument("--reuse", action="store_true", help="take the saved output of an equal run")
     options = parser.parse_args()

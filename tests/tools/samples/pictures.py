@@ -42,7 +42,7 @@ PICTURES = {
 
 
 def is_intact(picture: Path) -> bool:
-    """Return whether a picture is as `make samples` has written it."""
+    """Return whether a picture is as tests/tools/samples has written it."""
     recorded = json.loads(DIGESTS.read_text()).get(picture.name)
     return picture.exists() and recorded == digest(picture.read_bytes())
 

@@ -1,4 +1,4 @@
-"""`make stock`: tests on emulated Debians with their own kernels: x86-64 with systemd, and arm64.
+"""Tests on emulated Debians with their own kernels: x86-64 with systemd, and arm64.
 
 Exit code 0: all parts have passed; 1: one has failed; 2: the machine could not be built, or has stopped.
 """
@@ -53,7 +53,7 @@ NAMES = (*PARTS, REBOOTS, *arm.PARTS)
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """The exit code."""
-    parser = argparse.ArgumentParser(prog="make stock", description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.stock", description=__doc__.split("\n")[0])
     parser.add_argument(
         "parts", nargs="*", metavar="PART", help=f"only these: {', '.join(NAMES)}; arm is all arm-*"
     )

@@ -1,4 +1,4 @@
-"""The parts of `make stock` that run on the arm64 machine."""
+"""The parts of tests/tools/stock that run on the arm64 machine."""
 
 import subprocess
 from collections.abc import Callable, Sequence

@@ -1,4 +1,4 @@
-"""Limits of containers by systemd and cgroup v2, for a user who has logged in. `make stock` runs it."""
+"""Limits of containers by systemd and cgroup v2, for a user who has logged in. tests/tools/stock runs it."""
 
 import os
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""SCTP between two containers, off the fast path. `make stock` runs it, because many kernels lack SCTP."""
+"""SCTP between two containers, off the fast path. It is tested here because many kernels lack SCTP."""
 
 import asyncio
 import sys

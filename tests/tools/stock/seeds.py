@@ -1,4 +1,4 @@
-"""Plays seeded runs in one language, and prints a digest of each. `make stock` compares two architectures."""
+"""Plays seeded runs in one language, and prints a digest of each, to compare two architectures."""
 
 import hashlib
 import json

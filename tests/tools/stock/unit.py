@@ -1,6 +1,6 @@
 """deploy/shoal-node.service, as it is and as docs/reference/cluster/machines.md extends it.
 
-`make stock` runs it as root.
+tests/tools/stock runs it as root.
 """
 
 import re
@@ -17,7 +17,7 @@ SOCKET = Path("/run/shoal/docker.sock")
 
 @pytest.fixture(scope="module", autouse=True)
 def _unit() -> Iterator[None]:
-    assert sh("hostname") == "stock", "these tests change the system: run make stock ONLY=unit"
+    assert sh("hostname") == "stock", "these tests change the system: run python -m tests.tools.stock unit"
     # Without a network card, there is no address for `auto`.
     settings = "SHOAL_NODE_INTERNET=false\nSHOAL_NODE_UNDERLAY_ADDRESS=127.0.9.2\n"
     Path("/etc/shoal-node.env").write_text(settings)

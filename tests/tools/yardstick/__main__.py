@@ -1,4 +1,4 @@
-"""The command behind `make explore YARDSTICK=...`."""
+"""Tries the bugs of libraries: python -m tests.tools.yardstick all"""
 
 import subprocess
 import sys

@@ -1,7 +1,7 @@
 # With -f0, beanstalkd syncs each job before it replies.
 # beanstalkd 1.12 loses jobs all the same.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=beanstalkd-compaction
+#     .venv/bin/python -m tests.tools.real_bugs beanstalkd-compaction
 title: One server of beanstalkd
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With DATA_DIR=/dev/shm, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=consul-right,consul-wrong
+#     .venv/bin/python -m tests.tools.real_bugs consul-right,consul-wrong
 title: Three servers of Consul
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # Each server must start again after a crash.
 # In Consul 1.7.3, a server can stay down.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=consul-3489
+#     .venv/bin/python -m tests.tools.real_bugs consul-3489
 title: Three servers of Consul
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # A read should return the last confirmed write.
 # In dqlite 1.11 it can be stale.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=dqlite-207
+#     .venv/bin/python -m tests.tools.real_bugs dqlite-207
 title: Are the reads of three dqlite members linearizable?
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With NO_FSYNC=true, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=etcd-right,etcd-wrong
+#     .venv/bin/python -m tests.tools.real_bugs etcd-right,etcd-wrong
 title: Three members of etcd
 compose: ./compose.yaml
 nodes: 1

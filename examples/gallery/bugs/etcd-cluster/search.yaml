@@ -1,7 +1,7 @@
 # All members must have the same keys after their crashes.
 # In etcd 3.5.1 they can differ, but that is rare.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=etcd-13766
+#     .venv/bin/python -m tests.tools.real_bugs etcd-13766
 title: Three members of etcd
 compose: ./compose.yaml
 nodes: 1

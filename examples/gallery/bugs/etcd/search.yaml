@@ -1,7 +1,7 @@
 # A cluster of one member must keep what it has confirmed.
 # etcd 3.5.1 does not.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=etcd-14370
+#     .venv/bin/python -m tests.tools.real_bugs etcd-14370
 title: One member of etcd
 compose: ./compose.yaml
 nodes: 1

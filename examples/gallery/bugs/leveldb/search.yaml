@@ -1,7 +1,7 @@
 # A synced write must survive a power failure, on any file system.
 # LevelDB 1.23 relies on more than POSIX promises.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=leveldb-195
+#     .venv/bin/python -m tests.tools.real_bugs leveldb-195
 title: LevelDB on the strict disk
 compose: ./compose.yaml
 nodes: 1

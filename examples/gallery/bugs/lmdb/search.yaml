@@ -1,7 +1,7 @@
 # A control: LMDB is durable with its defaults, so every seed must pass.
 # A failure here is a false alarm of Shoal, until it is shown on a real disk.
 # This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=lmdb
+#     .venv/bin/python -m tests.tools.real_bugs lmdb
 title: LMDB
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With W=1, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=mongodb-right,mongodb-wrong
+#     .venv/bin/python -m tests.tools.real_bugs mongodb-right,mongodb-wrong
 title: A replica set of MongoDB
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With SYNC_COMMITS=0, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=mysql-right,mysql-wrong
+#     .venv/bin/python -m tests.tools.real_bugs mysql-right,mysql-wrong
 title: A source of MySQL and two replicas, without failover
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With SYNC_INTERVAL=2m, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=nats-right,nats-wrong
+#     .venv/bin/python -m tests.tools.real_bugs nats-right,nats-wrong
 title: Three servers of JetStream
 compose: ./compose.yaml
 nodes: 1

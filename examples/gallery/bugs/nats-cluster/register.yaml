@@ -1,7 +1,7 @@
 # A read through the stream's leader should return the last confirmed write.
 # In NATS 2.10 it can be stale.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=nats-7146
+#     .venv/bin/python -m tests.tools.real_bugs nats-7146
 title: Reads of JetStream through the leader
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With SYNCHRONOUS_COMMIT=off, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=postgres-right,postgres-wrong
+#     .venv/bin/python -m tests.tools.real_bugs postgres-right,postgres-wrong
 title: A primary of PostgreSQL and two standbys, without failover
 compose: ./compose.yaml
 nodes: 1

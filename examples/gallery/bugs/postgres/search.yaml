@@ -1,7 +1,7 @@
 # Transactions at SERIALIZABLE read lists, and append to them.
 # PostgreSQL 12.3 commits some that have no serial order.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=postgres-g2
+#     .venv/bin/python -m tests.tools.real_bugs postgres-g2
 title: PostgreSQL at SERIALIZABLE
 compose: ./compose.yaml
 nodes: 1

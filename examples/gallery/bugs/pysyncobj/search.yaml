@@ -1,7 +1,7 @@
 # Three members replicate a set with Raft, and keep a journal.
 # pysyncobj 0.3.17 loses confirmed values.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=pysyncobj-84
+#     .venv/bin/python -m tests.tools.real_bugs pysyncobj-84
 title: A set that pysyncobj replicates
 compose: ./compose.yaml
 nodes: 1

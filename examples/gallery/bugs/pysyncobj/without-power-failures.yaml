@@ -1,7 +1,7 @@
 # No version of pysyncobj survives power failures (search.yaml), so this leaves them out.
 # pysyncobj 0.3.15 still loses confirmed values.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=pysyncobj-201
+#     .venv/bin/python -m tests.tools.real_bugs pysyncobj-201
 title: A set that pysyncobj replicates, without power failures
 compose: ./compose.yaml
 nodes: 1

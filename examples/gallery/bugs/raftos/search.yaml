@@ -1,7 +1,7 @@
 # Three members replicate a set with Raft. None of them ever crashes.
 # raftos 0.2.6 stops committing for ever.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=raftos-30
+#     .venv/bin/python -m tests.tools.real_bugs raftos-30
 title: A set that raftos replicates
 compose: ./compose.yaml
 nodes: 1

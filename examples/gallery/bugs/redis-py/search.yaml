@@ -1,7 +1,7 @@
 # Each call of incr() must count at most once. The server is the redis-server of your machine.
 # With redis-py 6.4.0, a call can count twice.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=redis-py-3554
+#     .venv/bin/python -m tests.tools.real_bugs redis-py-3554
 title: A counter behind redis-py
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # A control: SQLite is durable with these settings, so every seed must pass.
 # A failure here is a false alarm of Shoal, until it is shown on a real disk.
 # This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=sqlite
+#     .venv/bin/python -m tests.tools.real_bugs sqlite
 title: SQLite with a WAL, and with a rollback journal
 compose: ./compose.yaml
 nodes: 1

@@ -1,7 +1,7 @@
 # This cluster should keep its confirmed writes. With FORCE_SYNC=no, it is known to lose some.
 # The search is a control for the ready client, which must tell the two apart.
 # This gets the build for the variable BUILD, and searches it in both forms:
-#     make explore BUGS=zookeeper-right,zookeeper-wrong
+#     .venv/bin/python -m tests.tools.real_bugs zookeeper-right,zookeeper-wrong
 title: Three members of ZooKeeper
 compose: ./compose.yaml
 nodes: 1

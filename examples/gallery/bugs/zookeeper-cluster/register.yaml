@@ -1,7 +1,7 @@
 # A read after sync() should return the last confirmed write.
 # In ZooKeeper 3.8.0 it can be stale.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=zookeeper-2136
+#     .venv/bin/python -m tests.tools.real_bugs zookeeper-2136
 title: Reads of ZooKeeper after sync()
 compose: ./compose.yaml
 nodes: 1

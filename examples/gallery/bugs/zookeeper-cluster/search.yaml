@@ -1,7 +1,7 @@
 # Each member must start again after a crash.
 # In ZooKeeper 3.8.0, a member can stay down.
 # The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
-#     make explore BUGS=zookeeper-snapshot
+#     .venv/bin/python -m tests.tools.real_bugs zookeeper-snapshot
 title: Three members of ZooKeeper
 compose: ./compose.yaml
 nodes: 1

@@ -1,4 +1,4 @@
-"""What the files of deploy/ promise, as far as it shows without an engine. `make compose-test` runs them."""
+"""What the files of deploy/ promise, as far as it shows without an engine. tests/tools/compose runs them."""
 
 import json
 import os

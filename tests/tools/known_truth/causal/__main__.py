@@ -1,4 +1,4 @@
-"""Counts the judge's verdicts and mistakes: `make explore VERDICTS=1000 OF=causal`."""
+"""Counts the judge's verdicts and mistakes: `python -m tests.tools.known_truth.causal 1000`."""
 
 import sys
 from collections import Counter

@@ -1,4 +1,4 @@
-"""`make explore VERDICTS=2000 OF=projects`; with `ARGS=--pairs`, it checks `--accept`."""
+"""Checks the verdicts of `shoal try` on generated projects. With `--pairs`, it checks `--accept`."""
 
 import argparse
 import multiprocessing
@@ -15,7 +15,7 @@ PASSED_MIN, NAMED_MIN = 0.98, 0.9
 
 def main(arguments):
     """Return 0 if no wrong project passes, no right one fails, and few are undecided or without a name."""
-    parser = argparse.ArgumentParser(prog="make explore")
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.known_truth.projects")
     parser.add_argument("seeds", help="a count (starting at 1), or ranges: 1-100, 3,7,20-25")
     parser.add_argument("--pairs", action="store_true", help="accept one bug, and plant another")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
