@@ -1,4 +1,4 @@
-"""Generates node/rpc from the files beside it: `make proto` writes it, `make check` compares.
+"""Generates node/rpc from the files beside it: `make check` runs it with --check, and only compares.
 
     proto/node/rpc/v1/probe.proto --> node/rpc/v1/probe_pb2.py        messages
                                       node/rpc/v1/probe_pb2.pyi       their types
@@ -73,7 +73,7 @@ def main() -> int:
         if parser.parse_args().check:
             stale = differences(ROOT / "proto", ROOT)
             for path in stale:
-                print(f"{path} is not what proto/ says: run `make proto` and commit it", file=sys.stderr)
+                print(f"{path} is not what proto/ says: run proto/generate.py and commit it", file=sys.stderr)
             return 1 if stale else 0
         for outdated in sorted((ROOT / GENERATED).rglob("*_pb2*.py*")):
             outdated.unlink()

@@ -1,4 +1,4 @@
-"""Installs a minimal Debian with debootstrap, and caches it, for `make fresh` and `make stock`."""
+"""Installs a minimal Debian with debootstrap, and caches it, for `make fresh` and tests/tools/stock."""
 
 import contextlib
 import fcntl

@@ -1,7 +1,4 @@
-"""Starts one real server of each system that has a ready client, on a loopback address.
-
-`python -m tests.support.ready_servers` only downloads their builds.
-"""
+"""Starts one real server of each system that has a ready client, on a loopback address."""
 
 import contextlib
 import json
@@ -161,8 +158,3 @@ def _prepare_mysql(server: Server, build: Path) -> list[object]:
 def _run(folder: Path, *command: object) -> None:
     done = subprocess.run(list(map(str, command)), cwd=folder, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-
-
-if __name__ == "__main__":
-    for each in BUILDS.values():
-        each.folder()

@@ -1,4 +1,4 @@
-"""`make compose-test`: the ways to launch a cluster, on real Docker engines in namespaces of their own.
+"""Tests the ways to launch a cluster, on real Docker engines in namespaces of their own.
 
     cluster    the root's compose.yaml: the common story (story.py), its guards, and Docker's faults
     fast-path  Docker's faults and the loss of the service fast-path, and the common story with FAST_PATH=0
@@ -86,7 +86,7 @@ IN_THE_ROOT = {
 def main() -> int:
     """The exit code."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    parser = argparse.ArgumentParser(prog="make compose-test", description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.compose", description=__doc__.split("\n")[0])
     parser.add_argument("kinds", nargs="*", default=KINDS, help=f"some of {', '.join(ALL_KINDS)}")
     kinds = parser.parse_args().kinds
     if unknown := set(kinds) - set(ALL_KINDS):
@@ -97,7 +97,7 @@ def main() -> int:
         print(f"{time.monotonic() - begun:6.1f} s  {text}", flush=True)
 
     if os.geteuid() != 0:
-        print("A real Docker engine needs root: sudo make compose-test", file=sys.stderr)
+        print("A real Docker engine needs root: run it with sudo", file=sys.stderr)
         return 2
     try:
         return int(_play_all(kinds, say))

@@ -69,7 +69,7 @@ def built_for_arm(say: Say) -> Iterator[Path]:
 
 def _require(commands: Mapping[str, str]) -> None:
     if os.geteuid() != 0 or os.uname().machine != "x86_64":
-        raise NoMachine("building it needs root on x86-64: sudo make stock")
+        raise NoMachine("building it needs root on x86-64: run it with sudo")
     require({"mkfs.ext4": "e2fsprogs", **commands})
 
 
