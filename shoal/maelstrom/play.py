@@ -27,7 +27,7 @@ from shoal.maelstrom.run import QUIET, ExecutionEnvironment, MaelstromRun, Maels
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.node.edge.clock import SystemClock
 from shoal.node.interfaces import Timer
-from shoal.scenario.results.gaps import doubts_from
+from shoal.scenario.results.gaps import verdict_despite
 from shoal.search.runs import confirm_by_replay
 from shoal.simulator.loop import VirtualClock, VirtualTimeLoop
 from shoal.simulator.loop import run as run_on_virtual_time
@@ -95,12 +95,8 @@ async def _launch_programs_and_run_test(
                 ElapsedTimeClock(), launcher, launcher.command, IN_CONTAINERS, launcher.faults
             )
             result = await MaelstromRun(settings, seed, place, watch).play_and_judge(root)
-            return msgspec.structs.replace(
-                result,
-                verdict=result.verdict
-                + launcher.testbed.collect_new_node_crashes()
-                + doubts_from(launcher.testbed.gaps()),
-            )
+            verdict = result.verdict + launcher.testbed.collect_new_node_crashes()
+            return msgspec.structs.replace(result, verdict=verdict_despite(launcher.testbed.gaps(), verdict))
         result = await MaelstromRun(
             settings, seed, _local_execution_environment(choice, jails), watch
         ).play_and_judge(root)

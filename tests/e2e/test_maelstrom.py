@@ -10,6 +10,7 @@ from scapy.utils import RawPcapNgReader
 from shoal.cli.main import shoal
 from shoal.cluster.record import Cluster
 from shoal.judge.verdict import Finding, Verdict
+from shoal.maelstrom.containers.launcher import ContainerLauncher
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end
 
@@ -45,6 +46,22 @@ def test_a_program_that_ends_is_told_with_its_last_words(cluster: Cluster, real:
     assert done.return_value == 1, done.output
     assert "n0 has ended by itself, with exit code 1" in done.output
     assert "RuntimeError: no more echoes today" in done.output
+
+
+def test_a_container_that_is_killed_from_outside_is_no_mistake_of_the_program(
+    cluster: Cluster, real: Docker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start = ContainerLauncher.start
+
+    async def start_and_kill(launcher, *arguments):
+        program = await start(launcher, *arguments)
+        real("node-2", "kill", "n0")
+        return program
+
+    monkeypatch.setattr(ContainerLauncher, "start", start_and_kill)
+    line = f"-w echo --bin {PROGRAMS}/echo.py --node-count 1 --in-containers --name {cluster.name}"
+    done = CliRunner().invoke(shoal, ["maelstrom", "test", *line.split()], standalone_mode=False)
+    assert (done.return_value, "was ended from outside" in done.output) == (3, True), done.output
 
 
 def test_a_crash_in_a_host_fails_the_run(

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from shoal.advice.suggestions import suggested_command
 from shoal.course.lab import LabError
+from shoal.maelstrom.programs import javascript
 from shoal.maelstrom.programs.choose import ProgramInvocation, find_interpreter
 from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.settings import Limits
@@ -26,7 +27,7 @@ def prepare_program_invocation(program: Path, place: Path | None = None) -> Prog
     if program.suffix == ".py":
         return ProgramInvocation("python", sys.executable, command)
     if program.suffix == ".js":
-        return ProgramInvocation("javascript", find_interpreter("", "javascript"), command)
+        return javascript.invocation(find_interpreter("", "javascript"), command)
     return ProgramInvocation("", "", command)
 
 

@@ -27,6 +27,7 @@ from shoal.maelstrom.programs.launcher import (
     StartTimedOut,
     describe_exit,
 )
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.container_body import FILES_AT
 
@@ -62,8 +63,14 @@ class ContainerProgram:
     """A Maelstrom node's program, running in a container. A new instance is created for each start."""
 
     def __init__(
-        self, container: Container, folder: Path, clients: SidecarControlSocket, output: OutputHandler
+        self,
+        container: Container,
+        folder: Path,
+        clients: SidecarControlSocket,
+        output: OutputHandler,
+        gaps: GapLog,
     ) -> None:
+        self._gaps = gaps
         self._container = container
         self._clients = clients
         self._output = output
@@ -91,11 +98,12 @@ class ContainerProgram:
             self._lines.feed(content)
         elif kind == carrier.ERRORS:
             self._output.on_stderr(content)
+        elif EXIT_CODE.fullmatch(code := content.decode(errors="replace")):
+            self._report_exit(describe_exit(int(code)))
         else:
-            code = content.decode(errors="replace")
-            self._report_exit(
-                describe_exit(int(code)) if EXIT_CODE.fullmatch(code) else "was ended, with its container"
-            )
+            what = f"a container on {self._container.host} was ended from outside the run"
+            self._gaps.record(Gap("trouble", what, "run it again, and use --nemesis crash to kill nodes"))
+            self._report_exit("was ended, with its container")
 
     def _report_exit(self, how: str) -> None:
         self.channel.close()
@@ -151,7 +159,9 @@ class ContainerLauncher:
     async def start(self, start: ProgramStartSpec, output: OutputHandler) -> RunningNodeProgram:
         """Start a node's container, creating it the first time. Raises StartError, ClusterError."""
         container = self._containers[start.name]
-        program = ContainerProgram(container, self._root / start.name, self._clients, output)
+        program = ContainerProgram(
+            container, self._root / start.name, self._clients, output, self.testbed.gaps()
+        )
         self._outputs[start.name] = output
         self._channels.append(program.channel)
         await self._start_container(start.name, program.channel, start.command)

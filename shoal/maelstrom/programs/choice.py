@@ -22,7 +22,9 @@ class ProgramInvocation:
     needed: tuple[Path, ...] = ()
     """What a jail must mount for the interpreter."""
     why_real: str = ""
-    """Why a program that Shoal has built cannot run on virtual time, as a sentence."""
+    """Why a program in one of the languages cannot run on virtual time, as a sentence."""
+    is_node_js: bool = False
+    """Whether the interpreter is Node.js, also for a program in real time."""
 
     @property
     def interpreter_command(self) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from shoal.maelstrom.programs import node_js
+from shoal.maelstrom.programs import javascript, node_js
 from shoal.maelstrom.programs.choice import Language, ProgramInvocation
 from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.programs.launcher import StartError
@@ -48,9 +48,11 @@ def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Pr
     if language and arguments and Path(arguments[0]).is_file():  # as in `--bin python3 mine.py`
         script, *others = arguments
         _read_first_bytes(Path(script))
+        command = (str(Path(script).absolute()), *others)
         if language == "javascript":
             node_js.require_supported_version(str(path.absolute()))
-        return ProgramInvocation(language, str(path.absolute()), (str(Path(script).absolute()), *others))
+            return javascript.invocation(str(path.absolute()), command)
+        return ProgramInvocation(language, str(path.absolute()), command)
     if path.suffix in COMPILERS:
         # A Go program may need modules, which a jail cannot download.
         built = build(path, in_jail=not trusts and path.suffix != ".go")
@@ -61,6 +63,8 @@ def choose(program: str, arguments: Sequence[str], *, trusts: bool = True) -> Pr
     if language:
         if not trusts:
             interpreter = sys.executable if language == "python" else ""
+        if language == "javascript":
+            return javascript.invocation(find_interpreter(interpreter, language), command)
         return ProgramInvocation(language, find_interpreter(interpreter, language), command)
     if not os.access(path, os.X_OK):
         raise StartError(f"{program} is not executable: type chmod +x {shlex.quote(program)}")

@@ -75,7 +75,7 @@ class NodeJailManager:
             **{str(path): str(path) for path in shown or ()},
         }
         memory_bytes = self.limits.memory_bytes
-        if self._choice.language == "javascript":
+        if self._choice.is_node_js:
             memory_bytes += node_js.reserved_bytes(self._choice.interpreter)
         return {
             "root": self.server.path_seen_by_server(start.directory),
@@ -123,7 +123,7 @@ class NodeJailManager:
         ``needed`` lists extra paths to mount read-only.
         """
         shown = [*needed, *self._choice.needed, *sorted(Path("/etc").glob("java*"))]
-        if self._choice.language == "javascript":
+        if self._choice.is_node_js:
             shown += node_js.paths_to_mount(self._choice.interpreter)
         execution = ExecRequest(
             command=self.command_in_jail(start.command),

@@ -13,6 +13,7 @@ import pytest
 
 from shoal.course.submissions import STARTERS
 from shoal.maelstrom.play import _local_execution_environment, play
+from shoal.maelstrom.programs import javascript
 from shoal.maelstrom.programs.choose import ProgramInvocation, choose
 from shoal.maelstrom.programs.launcher import ProgramStartSpec, StartError
 from shoal.maelstrom.programs.turns import GO_SETTINGS
@@ -183,6 +184,43 @@ def test_a_turn_that_never_ends_is_a_broken_program(
     (tmp_path / "main.js").write_text(text)
     (finding,) = run("echo", str(tmp_path / "main.js"), nodes=1, jail=Limits(timeout_s=1.0)).mistakes
     assert "has computed for 1 s without waiting" in finding.sentence
+
+
+WORKER = """
+const { Worker, isMainThread, parentPort } = require('node:worker_threads')
+if (isMainThread) {
+  const worker = new Worker(__filename).on('message', line => console.log(line))
+  require('readline').createInterface(process.stdin).on('line', line => worker.postMessage(JSON.parse(line)))
+} else {
+  parentPort.on('message', ({ src, dest, body }) => parentPort.postMessage(JSON.stringify(
+    { src: dest, dest: src, body: { ...body, type: body.type + '_ok', in_reply_to: body.msg_id } }
+  )))
+}
+"""
+
+
+@pytest.mark.long
+def test_javascript_with_a_worker_thread_passes_in_real_time(
+    node_js: str, tmp_path: Path, jails: None
+) -> None:
+    (tmp_path / "main.js").write_text("require('./work')")
+    (tmp_path / "work.js").write_text(WORKER)
+    result = run("echo", str(tmp_path / "main.js"), nodes=1, time_limit_s=0.5, jail=Limits())
+    assert (result.passed, result.clock) == (True, REAL), result
+    assert "worker_threads" in result.figures["why real time"]
+
+
+@pytest.mark.parametrize(
+    ("source", "is_virtual"),
+    [
+        ("import zlib from 'zlib'; zlib.createGzip()", False),
+        ("require('zlib').gzip(data, done); require('./main')", True),
+        ("// require('worker_threads')\nconst cluster = 'cluster'", True),
+    ],
+)
+def test_javascript_keeps_virtual_time_if_it_can(source: str, is_virtual: bool, tmp_path: Path) -> None:
+    (tmp_path / "main.js").write_text(source)
+    assert bool(javascript.invocation("node", (str(tmp_path / "main.js"),)).language) == is_virtual
 
 
 ECHOES = {
