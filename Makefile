@@ -9,8 +9,8 @@ PYTHON_HERE := .venv/bin/python
 # Without a path in tests/, pytest would look for a user's tests.
 OUR_TESTS := -c tests/pytest.ini --rootdir . -o testpaths=tests
 PYTEST := $(PYTHON_HERE) -m pytest $(OUR_TESTS) $(if $(CI),--durations=10)
-ifdef AS
-PYTEST := sh tests/tools/rootless.sh "$(AS)" $(PYTEST) -p no:cacheprovider
+ifdef RUN_AS
+PYTEST := sh tests/tools/rootless.sh "$(RUN_AS)" $(PYTEST) -p no:cacheprovider
 endif
 # Many tests wait for something, so two cores can run three ordinary tests, or four long ones.
 SIDE_BY_SIDE := --dist loadgroup --no-loadscope-reorder --numprocesses

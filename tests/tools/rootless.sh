@@ -6,7 +6,7 @@ user=$1
 shift
 [ "$(id -u)" = 0 ] || exec "$@"
 if [ -z "$user" ] || [ "$(id -u "$user" 2>/dev/null || echo 0)" = 0 ]; then
-    echo "Name an ordinary user who can read this folder: useradd -m alice && make test-all AS=alice" >&2
+    echo "Name an ordinary user who can read this folder: useradd -m alice && make test-all RUN_AS=alice" >&2
     exit 2
 fi
 home=$(getent passwd "$user" | cut -d: -f6)

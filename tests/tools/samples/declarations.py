@@ -83,7 +83,7 @@ def problems(page: str) -> Iterator[str]:
         line = page.count("\n", 0, block.start()) + 1
         if block["declaration"] is not None:
             if not _sample(block, page).is_intact:
-                yield f"line {line}: this sample is new or edited; run python -m tests.tools.samples stale"
+                yield f"line {line}: the sample is new or was edited; run python -m tests.tools.samples stale"
         elif not block["language"]:
             yield f"line {line}: name the language of this block, or declare it as a sample"
         elif block["language"] == "console" and COMMAND.sub("", textwrap.dedent(block["body"])).strip():
