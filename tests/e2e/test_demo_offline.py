@@ -62,7 +62,10 @@ def test_the_demo_sends_nothing(tmp_path_factory: pytest.TempPathFactory, namesp
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("program", "package"), [("nginx", "nginx"), ("busybox", "busybox-static")])
+@pytest.mark.parametrize(
+    ("program", "package"),
+    [("nginx", "nginx"), pytest.param("busybox", "busybox-static", marks=pytest.mark.release)],
+)
 def test_it_names_a_missing_package_and_downloads_nothing(
     program: str, package: str, tmp_path_factory: pytest.TempPathFactory, namespaces: None
 ) -> None:

@@ -4,12 +4,12 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 import shoal
+from tests.support.warm_command import warm_shoal
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 FILES, REPLICAS = str(Path(__file__).with_name("http_store")), ["n1", "n2", "n3"]
@@ -22,7 +22,7 @@ REQUESTS = {
 
 
 def shoal_command(folder, *words):
-    return subprocess.run([sys.executable, "-m", "shoal", *words], cwd=folder, capture_output=True, text=True)
+    return subprocess.run([warm_shoal(), *words], cwd=folder, capture_output=True, text=True)
 
 
 @pytest.mark.parametrize(

@@ -100,7 +100,7 @@ def test_the_tour_works(installed: Installed) -> None:
     assert [path for path in paths if not (installed.folder / path).is_file()] == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(900)
 def test_a_git_url_installs_with_the_newest_packages_and_runs_the_tour(tmp_path_factory) -> None:
     source, environment = copy_sources(tmp_path_factory.mktemp("git") / "shoal"), tmp_path_factory.mktemp("e")

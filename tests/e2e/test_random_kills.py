@@ -89,7 +89,7 @@ class Trial:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.release)])
 def test_a_killed_cluster_resumes_with_all_confirmed_objects_and_synced_files(seed, tmp_path):
     trial = Trial(seed, tmp_path / "layers")
     try:

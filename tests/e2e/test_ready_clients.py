@@ -6,7 +6,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,14 +13,18 @@ import yaml
 
 from shoal.cluster.live.etcd_binary import find_binary
 from shoal.scenario.schema.systems import HTTP, SYSTEMS
+from tests.support.warm_command import warm_shoal
 from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
+LIGHT = ("etcd", "postgres", "redis")
+"""The clusters of `make test-all`. In test_ready_servers.py, each client meets a single real server."""
+
 
 def passing_result(folder, scenario, variables, command=("play",)):
     (folder / "s.yaml").write_text(json.dumps(scenario))
-    words = [sys.executable, "-m", "shoal", *command, "s.yaml", "--json", "--keep", "kept"]
+    words = [warm_shoal(), *command, "s.yaml", "--json", "--keep", "kept"]
     played = subprocess.run(words, cwd=folder, env=os.environ | variables, capture_output=True, text=True)
     assert played.stdout, played.stderr
     result = json.loads(played.stdout)
@@ -30,7 +33,14 @@ def passing_result(folder, scenario, variables, command=("play",)):
     return result
 
 
-@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != HTTP])
+@pytest.mark.parametrize(
+    "system",
+    [
+        pytest.param(name, marks=() if name in LIGHT else pytest.mark.release)
+        for name in SYSTEMS
+        if name != HTTP
+    ],
+)
 def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids, crun, fuse):
     control = BUGS["mariadb-g-single" if system == "mariadb" else f"{system}-right"]
     file, offers = SCENARIOS / control.scenario, SYSTEMS[system]
@@ -59,7 +69,7 @@ def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids
             assert any(call["outcome"] == "failed" for call in own), "a dead server gets no request"
 
 
-@pytest.mark.parametrize("engine", ["play", "sim"])
+@pytest.mark.parametrize("engine", ["play", pytest.param("sim", marks=pytest.mark.release)])
 def test_three_lines_search_a_cluster_whose_image_has_no_shell(engine, tmp_path, further_ids, crun, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")

@@ -2,10 +2,10 @@
 
 import json
 import subprocess
-import sys
 
 import pytest
 
+from tests.support.warm_command import warm_shoal
 from tests.tools.real_bugs.table import CLUSTERS
 
 pytestmark = pytest.mark.timeout(1500)
@@ -51,9 +51,7 @@ def shoal(tmp_path, further_ids, crun):
         if scenario:
             head = {"title": "t", "compose": "compose.yaml", "nodes": 1}
             (tmp_path / "s.yaml").write_text(json.dumps(head | scenario))
-        done = subprocess.run(
-            [sys.executable, "-m", "shoal", *words], cwd=tmp_path, capture_output=True, text=True
-        )
+        done = subprocess.run([warm_shoal(), *words], cwd=tmp_path, capture_output=True, text=True)
         assert "Traceback" not in done.stderr, done.stderr
         return done
 
@@ -69,7 +67,8 @@ def sets_from(*members, **options):
     return [{"system": "redis", "model": "set", "from": members, **options}]
 
 
-@pytest.mark.alone
+@pytest.mark.long
+@pytest.mark.ignores_load
 def test_a_server_beside_its_volume_survives_a_stop_but_not_a_new_container(shoal):
     server = {"image": "redis", "command": "redis-server --port 7001 --dir /tmp --save '3600 1'"}
     timeline = [
@@ -112,7 +111,7 @@ def test_a_named_volume_outlasts_a_new_container(shoal, fuse):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("engine", ["play", "sim"])
+@pytest.mark.parametrize("engine", [pytest.param("play", marks=pytest.mark.release), "sim"])
 def test_one_command_finds_the_loss_of_a_sentinel_set_up(shoal, engine, tmp_path, fuse, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
