@@ -119,7 +119,7 @@ def test_a_newer_cluster_is_left_alone(place):
     content = make_newer(record := place.path / "home/new/cluster.json")
     (place.path / "home/old/cluster.json").write_text("damaged")
     for line in ("status --name new", "up -d --simulated --name new", "down --all"):
-        assert f"{record} {NEWER.replace('up to 1', 'up to 5')}stop the cluster" in place.refusal(line)
+        assert f"{record} {NEWER.replace('up to 1', 'up to 6')}stop the cluster" in place.refusal(line)
     assert record.read_bytes() == content
     assert not (place.path / "home/old").exists()
 
@@ -129,9 +129,9 @@ def test_a_newer_cluster_is_left_alone(place):
 def test_recordings_that_cannot_be_played_are_refused(place):
     home = place.path / "home/old"
     with place.cluster("lab start 1 --as Ada"):
-        assert place.json("home/old/cluster.json")[MARK] == 5
+        assert place.json("home/old/cluster.json")[MARK] == 6
         start = (home / "saved/start.jsonl").read_text()
-        assert json.loads(start.partition("\n")[0])[MARK] == 4
+        assert json.loads(start.partition("\n")[0])[MARK] == 5
         unknown = '[0.5,{"type":"Teleport"}]\n'
         (home / "saved/odd.jsonl").write_text(start + unknown)
         content = make_newer(home / "saved/new.jsonl")
@@ -142,7 +142,7 @@ def test_recordings_that_cannot_be_played_are_refused(place):
         never = '[9.0,{"type":"Chosen","values":{"id of a ghost":"1"},"stored":["id of a ghost"]}]\n'
         (home / "saved/other.jsonl").write_text(start + never)
         assert "the id of a ghost was 1, and is missing now" in place.refusal("rewind other")
-        newer = NEWER.replace("up to 1", "up to 4")
+        newer = NEWER.replace("up to 1", "up to 5")
         assert newer in place.refusal("rewind new")
         assert newer in place.refusal("save new")
         assert (home / "saved/new.jsonl").read_bytes() == content

@@ -213,7 +213,7 @@ def test_hosts_keep_unreachable_peers_until_a_recording_of_version_3_ends(tmp_pa
     assert not found(state, "asker")
     recording.create_recording_file(file := tmp_path / "recording", initial)
     recording.append(file, *entries)
-    file.write_text(file.read_text().replace('"format_version":4', '"format_version":3'))
+    file.write_text(file.read_text().replace('"format_version":5', '"format_version":3'))
     initial, entries = recording.read(file)
     with closing(replay(initial, entries)) as replayed:
         user = User(replayed)
