@@ -1,26 +1,25 @@
 """A program that runs a command whose connections to the user's own servers on this machine are refused.
 
-The command keeps the machine's network, and reaches its own servers and Shoal's. A seccomp filter hands each
-connect(2) to the guard (seccomp_unotify(2)). This separates programs that mean well. It is no jail.
+The command keeps the machine's network, and reaches its own servers and Shoal's. The guard traces it, and a
+seccomp filter hands over each call that names an address. This separates programs that mean well. It is no
+jail.
 
 Three processes take part. The first stands for the command: it leads its process group, and ends with its
 exit code. The second is the guard. It has a group of its own, because it must serve the daemons that outlast
-the command. It adopts them, because Yama lets only an ancestor read their memory. The third is the command.
+the command. It adopts them, so that their servers still count as the command's. The third is the command.
 """
 
-import errno
 import json
 import os
-import select
 import signal
 import socket
 import struct
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple, NoReturn
 
-from . import held_syncs, local_servers, seccomp, syscalls
+from . import local_servers, socket_calls, syscalls, tracing
 
 ENGINE, PORT, SOCKET = "engine", "port", "socket"
 """The first words of the lines in the log of refusals. The second word is the address."""
@@ -36,14 +35,9 @@ SYSTEM_SOCKETS = (
     *("/dev/log", "/var/lib/sss/", "/tmp/.X11-unix/", "/nix/var/", "/mnt/wslg/"),  # noqa: S108 - where X11 has them
 )
 """How the paths of the sockets begin through which programs resolve names, log, and open windows."""
-_CONNECT = {0xC000_003E: (42,), 0x4000_0003: (362,), 0xC000_00B7: (203,), 0x4000_0028: (283,)}
-"""The number of connect on x86-64, x86, AArch64 and ARM, by AUDIT_ARCH."""
-_NOTIFICATION = struct.Struct("=QI20xQQQ24x")
-"""linux/seccomp.h, seccomp_notif: id, thread, and the first three arguments."""
-_ADDRESS_BYTES_MAX = 128
 _IP_ADDRESS = {socket.AF_INET: slice(4, 8), socket.AF_INET6: slice(8, 24)}
 """Where sockaddr_in and sockaddr_in6 have it."""
-_REAP_MS = 1000
+_UNGUARDED = "its connections cannot be guarded: "
 _GROUP_SIGNALS = (
     signal.SIGHUP,
     signal.SIGINT,
@@ -94,23 +88,33 @@ def main() -> NoReturn:
     os.close(code_reader)
     os.setpgid(0, 0)
     syscalls.adopt_orphans()
-    ours, theirs = socket.socketpair()
+    traced_reader, traced_writer = os.pipe()
     if (child := os.fork()) == 0:
-        _become_command(command, group, theirs)
-    theirs.close()
+        os.close(traced_writer)
+        _become_command(command, group, traced_reader)
+    try:
+        tracing.attach(child)
+    except OSError as error:
+        _explain(command, f"{_UNGUARDED}{error}")
+        os._exit(0)
+    os.write(traced_writer, b"1")
     os.chdir("/")
     for stream in range(3):  # whoever reads the command's output waits for its end
         os.dup2(os.open(os.devnull, os.O_RDWR), stream)
-    for listener in socket.recv_fds(ours, 1, 1)[1]:
-        _Guard(rules, listener).serve(child, code_writer)
+    for process, status in tracing.follow(_Guard(rules).decide):
+        if process == child:
+            _report_exit(status, code_writer)
+            child = 0
     os._exit(0)
 
 
-def _become_command(command: Sequence[str], group: int, channel: socket.socket) -> NoReturn:
-    code, problem = CANNOT_GUARD, "its connections cannot be guarded: "
+def _become_command(command: Sequence[str], group: int, traced_reader: int) -> NoReturn:
+    code, problem = CANNOT_GUARD, _UNGUARDED
     try:
         os.setpgid(0, group)
-        socket.send_fds(channel, [b"1"], [_intercept_connections()])
+        if not os.read(traced_reader, 1):
+            os._exit(code)
+        _intercept_connections()
         code, problem = NOT_FOUND, ""
         for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them
             signal.signal(number, signal.SIG_DFL)
@@ -118,83 +122,72 @@ def _become_command(command: Sequence[str], group: int, channel: socket.socket) 
             variables = dict(entry.split(b"=", 1) for entry in file.read().split(b"\0") if b"=" in entry[1:])
         os.execvpe(command[0], list(command), variables)  # noqa: S606 - the user's own command
     except OSError as error:
-        os.write(2, os.fsencode(f"{command[0]} cannot be started: {problem}{error}\n"))
+        _explain(command, f"{problem}{error}")
     finally:
         os._exit(code)
 
 
-def _intercept_connections() -> int:
-    program = seccomp.build_user_notification_filter(_CONNECT)
-    with suppress(PermissionError):  # only root can have a filter and still run programs such as sudo
-        return held_syncs.add_listener(program)
-    syscalls.set_no_new_privs()
-    return held_syncs.add_listener(program)
+def _explain(command: Sequence[str], problem: str) -> None:
+    os.write(2, os.fsencode(f"{command[0]} cannot be started: {problem}\n"))
+
+
+def _intercept_connections() -> None:
+    program = socket_calls.build_filter()
+    try:
+        syscalls.set_seccomp_filter(program)
+    except PermissionError:  # only root can have a filter and still run programs such as sudo
+        syscalls.set_no_new_privs()
+        syscalls.set_seccomp_filter(program)
 
 
 class _Guard:
-    def __init__(self, rules: Rules, listener: int) -> None:
-        self._rules, self._listener = rules, listener
+    def __init__(self, rules: Rules) -> None:
+        self._rules = rules
         self._allowed_sockets: set[int] = set()
+        self._refused_socket = 0
+        """The latest one, so that a stream of datagrams costs only one search through all processes."""
         self._logged: set[str] = set()
 
-    def serve(self, command: int, code_writer: int) -> None:
-        """Answer calls until no process is left, and write the exit code of the process ``command``."""
-        events, ended = select.poll(), syscalls.pidfd_open(command)
-        events.register(self._listener, select.POLLIN)
-        events.register(ended, select.POLLIN)
-        while True:
-            happened = dict(events.poll(_REAP_MS)).get(self._listener, 0)
-            if happened & select.POLLIN:
-                self._answer_call()
-            for process, status in _ended_children():
-                if process == command:
-                    events.unregister(ended)
-                    command = 0
-                    _report_exit(status, code_writer)
-            if happened & select.POLLHUP and not command:
-                return
-
-    def _answer_call(self) -> None:
-        if (notification := held_syncs.receive_notification(self._listener)) is None:
-            return
-        identity, *arguments = _NOTIFICATION.unpack(notification)
-        refusal = ""
+    def decide(self, call: tracing.HeldCall) -> int | None:
+        """Return the result of a call that must not happen, and None for any other."""
         # The call is invalid, or its process has ended, or hides its memory as gpg does.
-        with suppress(OSError, OverflowError, ValueError):
-            refusal = self._refusal_of(*arguments)
-        is_refused = bool(refusal) and self._log(refusal)
-        held_syncs.answer_notification(self._listener, identity, errno.ECONNREFUSED if is_refused else 0)
+        with suppress(OSError, OverflowError, ValueError, struct.error):
+            for address in socket_calls.addresses_of(call):
+                descriptor = f"/proc/{call.thread}/fd/{call.arguments[0] & 0xFFFF_FFFF}"
+                protocol = os.getxattr(descriptor, "system.sockprotoname")
+                if (refusal := self._refusal_of(call.thread, protocol, address)) and self._log(refusal):
+                    return socket_calls.result_without_server(call, is_udp=b"UDP" in protocol)
+        return None
 
-    def _refusal_of(self, thread: int, descriptor: int, pointer: int, length: int) -> str:
-        """Return the line for the log if a call of connect(2) must fail, and otherwise ""."""
-        with open(f"/proc/{thread}/mem", "rb", buffering=0) as memory:
-            address = os.pread(memory.fileno(), min(length & 0xFFFF_FFFF, _ADDRESS_BYTES_MAX), pointer)
-        family = int.from_bytes(address[:2], sys.byteorder)
+    def _refusal_of(self, thread: int, protocol: bytes, address: bytes) -> str:
+        """Return the line for the log if a sockaddr must not be reached, and otherwise ""."""
+        family, is_udp = int.from_bytes(address[:2], sys.byteorder), b"UDP" in protocol
         if family == socket.AF_UNIX:
             return self._refusal_of_path(thread, os.fsdecode(address[2:].partition(b"\0")[0]))
-        protocol = os.getxattr(f"/proc/{thread}/fd/{descriptor & 0xFFFF_FFFF}", "system.sockprotoname")
-        if family not in _IP_ADDRESS or b"TCP" not in protocol:
+        if family not in _IP_ADDRESS or not (is_udp or b"TCP" in protocol):
             return ""
         if (port := int.from_bytes(address[2:4], "big")) in self._rules.gated_ports:
             self._wait_at_gate()
         if os.readlink(f"/proc/{thread}/ns/net") != self._rules.network:
             return ""
         reached = local_servers.as_reached(address[_IP_ADDRESS[socket.AddressFamily(family)]])
-        return self._refusal_of_port(reached, port)
+        return self._refusal_of_port(reached, port, is_udp=is_udp)
 
     def _wait_at_gate(self) -> None:
         with suppress(OSError), socket.socket(socket.AF_UNIX) as gate:
             gate.connect(self._rules.gate)
             gate.recv(1)
 
-    def _refusal_of_port(self, address: bytes, port: int) -> str:
-        if port in self._rules.ports or not (inode := local_servers.listener_at(address, port)):
+    def _refusal_of_port(self, address: bytes, port: int, *, is_udp: bool) -> str:
+        server_at = local_servers.receiver_at if is_udp else local_servers.listener_at
+        if port in self._rules.ports or not (inode := server_at(address, port)):
             return ""
-        if inode not in self._allowed_sockets:
+        if inode not in self._allowed_sockets and not (is_udp and inode == self._refused_socket):
             self._allowed_sockets = local_servers.sockets_below(self._is_allowed_process)
         # A fault can close a port of the project during that search.
-        if inode in self._allowed_sockets or not local_servers.listener_at(address, port):
+        if inode in self._allowed_sockets or not server_at(address, port):
             return ""
+        self._refused_socket = inode
         return f"{PORT} {local_servers.as_text(address, port)}"
 
     def _is_allowed_process(self, process: int) -> bool:
@@ -226,12 +219,6 @@ class _Guard:
             with suppress(OSError), open(self._rules.log, "ab") as log:
                 log.write(os.fsencode(f"{refusal}\n"))
         return True
-
-
-def _ended_children() -> Iterator[tuple[int, int]]:
-    with suppress(ChildProcessError):
-        while (ended := os.waitpid(-1, os.WNOHANG))[0]:
-            yield ended
 
 
 def _report_exit(status: int, code_writer: int) -> None:

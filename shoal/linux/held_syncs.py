@@ -46,16 +46,6 @@ def add_listener(program: bytes) -> int:
 
 def receive(listener: int) -> BlockedSyncCall | None:
     """Wait for the next blocked sync call. Return None if a signal has interrupted that call meanwhile."""
-    if (notification := receive_notification(listener)) is None:
-        return None
-    identity, thread, number, architecture, argument = _NOTIFICATION.unpack(notification)
-    return BlockedSyncCall(
-        identity, thread, argument & 0xFFFF_FFFF if number == _CALLS[architecture][1] else -1
-    )
-
-
-def receive_notification(listener: int) -> bytearray | None:
-    """Wait for the next blocked call of any kind, and return its seccomp_notif; None if it is gone again."""
     while True:
         notification = bytearray(_NOTIFICATION.size)
         try:
@@ -64,17 +54,15 @@ def receive_notification(listener: int) -> bytearray | None:
             continue
         except FileNotFoundError:
             return None
-        return notification
+        identity, thread, number, architecture, argument = _NOTIFICATION.unpack(notification)
+        return BlockedSyncCall(
+            identity, thread, argument & 0xFFFF_FFFF if number == _CALLS[architecture][1] else -1
+        )
 
 
 def release(listener: int, call: BlockedSyncCall, error: int = 0) -> None:
     """Let a blocked sync call continue, or make it fail with the errno ``error``."""
-    answer_notification(listener, call.id, error)
-
-
-def answer_notification(listener: int, identity: int, error: int) -> None:
-    """Let the blocked call with an id continue, or make it fail with the errno ``error``."""
-    answer = struct.pack("=QqiI", identity, 0, -error, 0 if error else _CONTINUE)
+    answer = struct.pack("=QqiI", call.id, 0, -error, 0 if error else _CONTINUE)
     while True:
         try:
             fcntl.ioctl(listener, _SEND, answer)

@@ -52,6 +52,25 @@ def listener_at(address: bytes, port: int) -> int:
     return int(_INODE.unpack_from(answer, _HEADER.size)[0])
 
 
+def receiver_at(address: bytes, port: int) -> int:
+    """Return the inode of this machine's socket that would get a UDP datagram from anybody; 0 if none would.
+
+    It reads /proc, since sock_diag answers for UDP only with a module that many kernels lack.
+    """
+    for table in ("udp", "udp6"):
+        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as file:
+            for row in (line.split() for line in file if f":{port:04X} " in line):
+                own, _, own_port = row[1].partition(":")
+                if int(own_port, 16) != port or not row[2].endswith(":0000"):
+                    continue
+                words = [int(own[start : start + 8], 16) for start in range(0, len(own), 8)]
+                bound = struct.pack(f"={len(words)}I", *words)
+                is_wildcard = not any(words) and len(bound) >= len(address)
+                if (is_wildcard or as_reached(bound) == address) and _is_own_address(address):
+                    return int(row[9])
+    return 0
+
+
 def _family_of(address: bytes) -> socket.AddressFamily:
     return socket.AF_INET if len(address) == 4 else socket.AF_INET6
 

@@ -11,7 +11,7 @@ from . import syscalls
 
 _LOAD, _IF_EQUAL, _IF_AT_LEAST, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
 _NUMBER, _ARCHITECTURE, _FIRST_ARGUMENT, _SECOND_ARGUMENT = 0, 4, 16, 24
-_RET_ALLOW, _RET_USER_NOTIF, _RET_ERRNO = 0x7FFF_0000, 0x7FC0_0000, 0x0005_0000
+_RET_ALLOW, _RET_TRACE, _RET_USER_NOTIF, _RET_ERRNO = 0x7FFF_0000, 0x7FF0_0000, 0x7FC0_0000, 0x0005_0000
 _RET_ENOSYS = _RET_ERRNO | errno.ENOSYS
 _X32 = 0x4000_0000
 _F_SETLK_COMMANDS = (6, 7, 37, 38)
@@ -74,15 +74,43 @@ def build_user_notification_filter(calls: Mapping[int, Sequence[int]]) -> bytes:
 
     ``calls`` maps each architecture (an AUDIT_ARCH value) to the numbers of the calls to hand over.
     """
-    program = [_bpf_instruction(_LOAD, _ARCHITECTURE)]
-    for architecture, numbers in calls.items():
-        program += [
-            _bpf_instruction(_IF_EQUAL, architecture, 0, 2 * len(numbers) + 2),
-            _bpf_instruction(_LOAD, _NUMBER),
-            *(_bpf_return_if(number, _RET_USER_NOTIF) for number in numbers),
-            _bpf_instruction(_RETURN, _RET_ALLOW),
-        ]
-    return b"".join((*program, _bpf_instruction(_RETURN, _RET_ALLOW)))
+    return build_filter_by_architecture(
+        {
+            architecture: [_bpf_return_if(number, _RET_USER_NOTIF) for number in numbers]
+            for architecture, numbers in calls.items()
+        }
+    )
+
+
+def build_filter_by_architecture(rules: Mapping[int, Sequence[bytes]]) -> bytes:
+    """Return a seccomp BPF program with rules for each AUDIT_ARCH value. It allows all other calls."""
+    allow, program = _bpf_instruction(_RETURN, _RET_ALLOW), [_bpf_instruction(_LOAD, _ARCHITECTURE)]
+    for architecture, own in rules.items():
+        block = b"".join((_bpf_instruction(_LOAD, _NUMBER), *own, allow))
+        program += [_bpf_instruction(_IF_EQUAL, architecture, 0, len(block) // len(allow)), block]
+    return b"".join((*program, allow))
+
+
+def fail_call(number: int, error: int) -> bytes:
+    """Return the rule that makes a system call fail with an errno."""
+    return _bpf_return_if(number, _RET_ERRNO | error)
+
+
+def trace_call(number: int) -> bytes:
+    """Return the rule that hands a system call to the program's tracer."""
+    return _bpf_return_if(number, _RET_TRACE)
+
+
+def trace_call_unless_zero(number: int, position: int) -> bytes:
+    """Return the rule that hands a system call to the tracer, unless its 32-bit argument there is 0."""
+    return b"".join(
+        (
+            _bpf_instruction(_IF_EQUAL, number, 0, 4),
+            _bpf_instruction(_LOAD, _FIRST_ARGUMENT + 8 * position),
+            _bpf_return_if(0, _RET_ALLOW),
+            _bpf_instruction(_RETURN, _RET_TRACE),
+        )
+    )
 
 
 def build_unusual_argument_filter(calls: Mapping[int, Sequence[int]], usual: Sequence[int]) -> bytes:

@@ -247,6 +247,14 @@ def adopt_orphans() -> None:
     _prctl(_PR_SET_CHILD_SUBREAPER, 1)
 
 
+def ptrace(request: int, thread: int, address: int, data: int) -> int:
+    """Make a request of ptrace(2), and return its result, which may be a word of the traced thread."""
+    _libc.ptrace.restype = ctypes.c_long
+    ctypes.set_errno(0)
+    result = int(_libc.ptrace(request, thread, ctypes.c_long(address), ctypes.c_long(data)))
+    return _check_syscall_result(result, "ptrace") if ctypes.get_errno() else result
+
+
 def disable_aslr() -> bool:
     """Turn off address space randomization for the next exec (personality(2)). Return True on success."""
     return bool(_libc.personality(_ADDR_NO_RANDOMIZE) >= 0)

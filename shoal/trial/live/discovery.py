@@ -23,7 +23,7 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
 from shoal.trial.engine.state import EngineSettings
 from shoal.trial.live.images import supply_image
-from shoal.trial.live.own_servers import why_unguarded
+from shoal.trial.live.own_servers import require_guard
 from shoal.trial.live.tests_engine import engine_for_tests
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.fault_free import RUN_S_MAX
@@ -44,6 +44,8 @@ def find_project(
 
     Raises Unsupported and ClusterError.
     """
+    if options.has_local_tests:
+        require_guard()
     try:
         files = named or find_compose_files()
         return Definition(read_model(files, output.warn_once), files)
@@ -64,12 +66,6 @@ def discover_project(
 
     Return None if they start none. Raises ClusterError and KeyboardInterrupt.
     """
-    if reason := why_unguarded():
-        say(
-            "Shoal does not run your command to learn the project, because it cannot keep the command from "
-            f"your own servers ({reason}): name the Compose files before --, and export their variables"
-        )
-        return None
     say("Running your command, to see whether it starts a Compose project by itself")
     scenario, empty = Scenario(title=NAME, nodes=1, settings=dict(settings)), {"name": NAME, "services": {}}
     project = DeployableComposeProject.from_compose_model(empty, scenario)

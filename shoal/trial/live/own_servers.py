@@ -10,7 +10,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -18,7 +17,6 @@ from shoal.cluster.record import Cluster
 from shoal.linux import connection_guard, syscalls
 from shoal.node.edge.keeper.socket_table import read_sockets
 from shoal.node.model.gaps import Gap
-from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -34,9 +32,7 @@ _PROBE = "import socket, sys; sys.exit(not socket.socket().connect_ex(('127.0.0.
 
 
 def guard_prefix(cluster: Cluster, log: Path, gate: Path, gated_ports: Sequence[int]) -> tuple[str, ...]:
-    """Return the words before a command that guard its connections; none if this machine has no guard."""
-    if why_unguarded():
-        return ()
+    """Return the words before a command that guard its connections."""
     assert cluster.supervisor is not None, "the cluster runs"
     age_s = time.clock_gettime(syscalls.CLOCK_BOOTTIME) - cluster.supervisor.started / os.sysconf(
         "SC_CLK_TCK"
@@ -59,6 +55,11 @@ def guard_prefix(cluster: Cluster, log: Path, gate: Path, gated_ports: Sequence[
     return connection_guard.command_prefix(rules)
 
 
+def variables_under_guard() -> dict[str, str]:
+    """Turn off LeakSanitizer, which would fail at a program's exit because it cannot trace the program."""
+    return {"LSAN_OPTIONS": f"{os.environ.get('LSAN_OPTIONS', '')}:detect_leaks=0"}
+
+
 def _ports_of_proxies() -> Iterator[int]:
     for name, value in os.environ.items():
         with suppress(ValueError):
@@ -66,9 +67,8 @@ def _ports_of_proxies() -> Iterator[int]:
                 yield urlsplit(value if "//" in value else f"//{value}").port or 0
 
 
-@cache
-def why_unguarded() -> str:
-    """Try out the guard, and say why it does not work on this machine; "" if it does."""
+def require_guard() -> None:
+    """Try out the guard, and raise Unsupported if it does not work on this machine."""
     with socket.create_server(("127.0.0.1", 0)) as server, tempfile.NamedTemporaryFile() as log:
         rules = connection_guard.Rules(log.name, [], [], os.readlink("/proc/self/ns/net"), [], 0.0)
         probe = sys.executable, "-I", "-S", "-c", _PROBE, str(server.getsockname()[1])
@@ -80,9 +80,12 @@ def why_unguarded() -> str:
             start_new_session=True,
             check=False,
         )
-    if not done.returncode:
-        return ""
-    return last_line(done.stderr).rpartition("guarded: ")[2] or "a connection has got past the guard"
+    if done.returncode:
+        reason = last_line(done.stderr).rpartition("guarded: ")[2] or "a connection has got past the guard"
+        raise Unsupported(
+            f"Shoal cannot keep tests on this machine from your own servers ({reason}). It needs Linux 5.3, "
+            "kernel.yama.ptrace_scope below 2, and no debugger around it. Or run the tests with --in SERVICE"
+        )
 
 
 def read_refusals(log: Path) -> Iterator[Gap | str]:
@@ -119,17 +122,14 @@ def require_published_ports_free(project: DeployableComposeProject, warn: Callab
         for row in read_sockets(protocol)
         if row.is_serving and str(row.address) in _AT_LOCALHOST
     }
-    for name, service in project.model.get(ALL_PROFILES, project.model)["services"].items():
-        is_started = name in project.services_in_dependency_order and bool(project.hosts_of(name))
-        for port in service.get("ports", ()):
-            first, _, last = str(port.get("published") or 0).partition("-")
-            for number in range(int(first), int(last or first) + 1):
-                is_needed = is_started and not last  # of a range, Docker takes any free port
-                if (port.get("protocol", "tcp"), number) in busy and (is_needed or why_unguarded()):
-                    raise Unsupported(
-                        f"{name} publishes port {number}, but another program of this machine has it: "
-                        "stop that one, for example with docker compose down"
-                    )
+    for name, service in project.services_in_dependency_order.items():
+        for port in service.get("ports", ()) if project.hosts_of(name) else ():
+            number = str(port.get("published", ""))  # of a range, Docker takes any free port
+            if number.isdecimal() and (port.get("protocol", "tcp"), int(number)) in busy:
+                raise Unsupported(
+                    f"{name} publishes port {number}, but another program of this machine has it: "
+                    "stop that one, for example with docker compose down"
+                )
     for published in published_ports(project):
         if _needs_root(published.outside):
             warn(

@@ -16,7 +16,7 @@ from shoal.trial.engine.execs import ExecGate, ServiceExec
 from shoal.trial.engine.server import ProjectEngine, serving
 from shoal.trial.engine.state import Changes, EngineSettings
 from shoal.trial.evidence.runs import ExecPeriod, UserTestsResult
-from shoal.trial.live.own_servers import guard_prefix, read_refusals
+from shoal.trial.live.own_servers import guard_prefix, read_refusals, variables_under_guard
 from shoal.trial.plan.layout import published_ports
 
 
@@ -111,11 +111,9 @@ async def engine_for_tests(cluster: str, settings: EngineSettings) -> AsyncItera
         try:
             socket = engine_folder_of(cluster_directory_path(cluster)) / "docker.sock"
             socket.parent.mkdir(0o700, exist_ok=True)
-            variables = write_commands(socket.with_name("commands"), socket)
+            variables = write_commands(socket.with_name("commands"), socket) | variables_under_guard()
             refusals = socket.with_name(REFUSALS_FILE)
-            prefix = await asyncio.to_thread(
-                guard_prefix, record, refusals, socket.with_name(GATE_FILE), ports
-            )
+            prefix = guard_prefix(record, refusals, socket.with_name(GATE_FILE), ports)
             engine = await opened.enter_async_context(serving(socket, sockets, settings))
         except OSError as error:
             raise ClusterError(f"the Docker socket for your tests cannot be opened: {error}") from None

@@ -1,5 +1,6 @@
 """A guarded command reaches its own servers and those that it is given, and no other on this machine."""
 
+import errno
 import os
 import socket
 import subprocess
@@ -15,6 +16,14 @@ import socket, sys
 def reaches(family, address):
     with socket.socket(family) as client:
         return not client.connect_ex(address)
+"""
+SEND_MANY = """
+import ctypes, struct
+parts = struct.pack("H", 2) + struct.pack("!H4B8x", address[1], 127, 0, 0, 1), b"abc"
+name, data = map(ctypes.create_string_buffer, parts)
+piece = (ctypes.c_size_t * 2)(ctypes.addressof(data), 3)
+message = (ctypes.c_size_t * 8)(ctypes.addressof(name), 16, ctypes.addressof(piece), 1)
+print(ctypes.CDLL(None).sendmmsg(client.fileno(), message, 1, 0))
 """
 
 
@@ -71,6 +80,80 @@ def test_a_unix_socket_is_refused_if_it_is_old_or_an_engine(
     with socket.create_server(name, family=socket.AF_UNIX):
         assert reaches(guarded, socket.AF_UNIX, name, **{"since": 0} if is_new else {}) == (not logged)
     assert (tmp_path / "log").read_text().partition(" ")[0] == logged
+
+
+@pytest.mark.parametrize("bound", ["127.0.0.1", "0.0.0.0"])
+@pytest.mark.parametrize(
+    ("sending", "said"),
+    [
+        ("print(client.sendto(b'abc', address))", "3"),
+        ("print(client.sendmsg([b'a', b'bc'], [], 0, address))", "3"),
+        ("print(client.connect_ex(address) or client.send(b'abc'))", str(errno.ECONNREFUSED)),
+        (SEND_MANY, "-1"),
+    ],
+    ids=["sendto", "sendmsg", "connect", "sendmmsg"],
+)
+def test_no_datagram_reaches_a_server_of_the_user_unless_it_is_named(guarded, bound, sending, said):
+    with socket.socket(type=socket.SOCK_DGRAM) as server:
+        server.bind((bound, 0))
+        port = server.getsockname()[1]
+        code = f"import socket; client = socket.socket(type=socket.SOCK_DGRAM); address = '127.0.0.1', {port}"
+        command = sys.executable, "-Sc", f"{code}\n{sending}"
+        assert guarded(*command).stdout == f"{said}\n"
+        with pytest.raises(BlockingIOError):
+            server.recv(9, socket.MSG_DONTWAIT)
+        guarded(*command, ports=[port])
+        assert server.recv(9, socket.MSG_DONTWAIT) == b"abc"
+
+
+def test_the_command_gets_no_ring_that_would_connect_past_the_guard(guarded):
+    code = "import ctypes as c; c.CDLL(None, use_errno=True).syscall(425, 1, None); print(c.get_errno())"
+    assert guarded(sys.executable, "-Sc", code).stdout == f"{errno.ENOSYS}\n"
+
+
+def test_no_signal_interrupts_a_connection_that_does_not_block(guarded):
+    code = """
+import signal, socket
+server = socket.create_server(("127.0.0.1", 0))
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
+results = set()
+for _ in range(300):
+    with socket.socket() as client:
+        client.setblocking(False)
+        results.add(client.connect_ex(server.getsockname()))
+signal.setitimer(signal.ITIMER_REAL, 0)
+print(*results)
+"""
+    assert guarded(sys.executable, "-Sc", code).stdout == f"{errno.EINPROGRESS}\n"
+
+
+@pytest.mark.skipif(os.uname().machine != "x86_64", reason="elsewhere, a tracer cannot restart the call")
+def test_the_end_of_a_child_interrupts_no_call(guarded):
+    code = """
+import ctypes, select, subprocess
+subprocess.Popen(["sleep", "0.1"])
+events = select.epoll()
+print(ctypes.CDLL(None).epoll_wait(events.fileno(), ctypes.create_string_buffer(16), 1, 400))
+"""
+    assert guarded(sys.executable, "-Sc", code).stdout == "0\n"
+
+
+def test_a_stopped_process_rests_until_it_is_continued(guarded):
+    script = (
+        """
+        sh -c 'kill -STOP $$; echo second' &
+        sleep 0.3; echo first; while kill -CONT $!; do sleep 0.1; done
+    """
+    )
+    assert guarded("sh", "-c", script).stdout == "first\nsecond\n"
+
+
+def test_a_command_that_cannot_be_guarded_does_not_run(guarded):
+    inner = command_prefix(Rules("", [], [], "", [], 0))  # a process can have only one tracer
+    done = guarded(*inner, "echo", "ran")
+    assert (done.returncode, done.stdout) == (126, "")
+    assert "its connections cannot be guarded" in done.stderr
 
 
 def test_a_daemon_of_the_command_reaches_the_command_s_servers_after_its_end(guarded, tmp_path):
