@@ -24,7 +24,12 @@ from shoal.trial.procedures.trial import HANG_S
 from shoal.trial.result import TESTS, CallGraph
 from shoal.trial.saved import confirmations, experiments_to_replay
 from shoal.trial.stage.copies import Hosting, ProjectCopy, Shared
-from shoal.trial.stage.fault_free import RUN_S_MAX, measure_baseline, wait_until_tests_pass
+from shoal.trial.stage.fault_free import (
+    RUN_S_MAX,
+    measure_baseline,
+    pass_with_all_stops,
+    wait_until_tests_pass,
+)
 from shoal.trial.stage.final_check import checked_stage
 from shoal.trial.stage.fresh_data import LATER_HARM
 from shoal.trial.stage.further_copies import FurtherCopies
@@ -90,7 +95,9 @@ class ExperimentRunner:
                 f"without your tests, this checks less; it has used only: {', '.join(tests)}"
             )
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
-        first = await wait_until_tests_pass(stage, run_tests, options, say)
+        first = await pass_with_all_stops(
+            stage, partial(wait_until_tests_pass, stage, run_tests, options, say)
+        )
         has_had_plugins, cpu_s, passes = stage.plugins is not None, hosting.used_cpu_s(), stage.passes
         baseline = await measure_baseline(stage, tests, first)
         cpu_s_per_run = (hosting.used_cpu_s() - cpu_s) / (stage.passes - passes)

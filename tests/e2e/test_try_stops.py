@@ -1,5 +1,6 @@
 """Under `shoal try`, the tests see of their own stops, starts and removals what Docker would show."""
 
+import json
 import sys
 
 import pytest
@@ -13,6 +14,16 @@ services:
   web: {volumes: ["data:/named"], stop_grace_period: 0s}
 volumes: {data: {}}
 """
+WRITES_AT_ITS_END = """
+services:
+  store: {stop_signal: SIGKILL}
+  web: {stop_signal: SIGKILL}
+  last:
+    image: alpine:built-in
+    command: [sh, -c, "trap 'touch /out/$$(cat /tmp/name); exit' TERM; sleep 999 & wait"]
+    volumes: ["./out:/out"]
+"""
+ASK = "curl -fsS -m 3 --retry 20 --retry-delay 1 --retry-all-errors localhost:PORT/notes"
 CHECKS = """
 ask() { curl -fsS -m 3 --retry 20 --retry-delay 1 --retry-all-errors "$@" localhost:PORT/notes; }
 write() {
@@ -67,15 +78,35 @@ def test_a_stop_shows_at_the_port_and_in_the_exit_code_and_ends_with_its_run(see
     assert seen(script) == ["137", "down: closed"]
 
 
-def test_a_down_at_either_end_leaves_the_containers_running_but_ends_what_execs_have_left(seen):
-    script = """
-        docker compose down -v; docker compose up -d; ask
-        docker inspect -f '{{.State.StartedAt}}' notes-web-1 >>seen
+def test_a_down_at_the_end_happens_once_and_later_only_ends_what_execs_have_left(project):  # noqa: F811
+    (project.folder / "compose.override.yaml").write_text(KEEPER)
+    script = f"""
+        docker compose down -v; docker compose up -d; {ASK.replace("PORT", str(project.port))}
+        docker inspect -f '{{{{.State.StartedAt}}}}' notes-web-1 >>seen
         docker top notes-web-1 | grep 'sleep 77' >>seen || true
         docker compose exec -T web sh -c 'sleep 77 >/dev/null 2>&1 &'
         docker compose down -v
     """
-    assert len(seen(script)) == 1
+    project.try_script(script, "--budget", "1s", "--settle", "20s")
+    first, *later = (project.folder / "seen").read_text().splitlines()
+    assert (len(set(later)), first in later) == (1, False)
+
+
+@pytest.mark.parametrize(
+    ("check", "reason"),
+    [("test ! -e out/$$", "the tests fail without a fault"), ("test -e out/$$", "the tests pass only if")],
+)
+def test_tests_whose_result_depends_on_their_last_stop_never_pass(project, check, reason):  # noqa: F811
+    (project.folder / "out").mkdir()
+    (project.folder / "compose.override.yaml").write_text(WRITES_AT_ITS_END)
+    (project.folder / "test.sh").write_text(f"""set -e
+        {ASK.replace("PORT", str(project.port))}
+        docker compose exec -T last sh -c "echo $$ >/tmp/name"
+        docker compose stop
+        sleep 1; {check}
+    """)
+    done = project.shoal("try", "--json", "--budget", "1s", "--settle", "1s", "--", "sh", "test.sh")
+    assert json.loads(done.stdout)["stopped"].startswith(reason)
 
 
 @WITH_AND_WITHOUT_BUG

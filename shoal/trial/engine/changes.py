@@ -4,6 +4,7 @@ Many scripts begin or end with `docker compose down`. Carried out, that would re
 fault has broken. So a stop of the whole project waits until the tests could notice it: until they start a
 container, run a command, connect to a published port, or ask for an exit code. If they end instead, it is
 left out. So is a `down` and `up` before their first use of the project, which Shoal has started for them.
+Until the tests have first passed, no stop waits: see `pass_with_all_stops` in stage/fault_free.py.
 """
 
 import asyncio
@@ -42,13 +43,22 @@ class ProjectChanger:
         self._state, self._hosts, self._gate_path = state, state.hosts, gate
         self._gate: asyncio.Server | None = None
         self._changing = asyncio.Lock()
+        self.makes_all_stops = False
+        self.has_stopped_project = False
+        """Whether a stop of the whole project has happened because of `makes_all_stops`."""
 
-    async def postpone_stop(self, container: str, request: Request) -> None:
-        """Remember the stop of a container until the tests could notice it."""
-        changes = self._state.run.changes
+    async def stop_with_project(self, container: str, request: Request) -> None:
+        """Stop a container along with the whole project, or else remember that until the tests can notice."""
+        changes, verb = self._state.run.changes, read_client(request.client_pid).verb
+        # On a new machine, an initial `down` finds nothing, and `up` then makes what Shoal has made.
+        only_clears_the_way = verb in ("down", "up") and not self._has_used_project()
+        if self.makes_all_stops and not only_clears_the_way:
+            self.has_stopped_project = changes.has_used_project = True
+            await self.stop(container, request)
+            return
         changes.waiting_stops[container] = request
         changes.waiting_since = min(changes.waiting_since, time.monotonic())
-        changes.is_state_watched |= read_client(request.client_pid).verb in ("stop", "kill")
+        changes.is_state_watched |= verb in ("stop", "kill")
         async with self._changing:
             self._gate = self._gate or await asyncio.start_unix_server(self._serve_gate, self._gate_path)
 
@@ -59,11 +69,15 @@ class ProjectChanger:
     async def before_use(self) -> None:
         """Carry out the waiting changes, unless they only precede the tests' first use of the project."""
         changes = self._state.run.changes
-        if not (changes.has_used_project or self._state.settings.have_tests_called(changes.began)):
+        if not self._has_used_project():
             changes.forget_waiting()
             self._close_gate()
         changes.has_used_project = True
         await self._catch_up()
+
+    def _has_used_project(self) -> bool:
+        changes = self._state.run.changes
+        return changes.has_used_project or self._state.settings.have_tests_called(changes.began)
 
     async def before_look(self, request: Request, handles: Iterable[Handle | None]) -> None:
         """Carry out the waiting changes, if the tests ask how one of these containers has ended."""
@@ -91,6 +105,12 @@ class ProjectChanger:
             self._state.run.changes.down.discard(container)
 
         await self._change([container], start)
+
+    async def finish_removals(self) -> None:
+        """Replace the containers that have really been stopped and then removed, and empty their volumes."""
+        if self.makes_all_stops and not self._state.run.changes.waiting_stops:
+            with suppress(NodeError):  # it is recorded as a gap
+                await self._catch_up()
 
     @asynccontextmanager
     async def at_rest(self) -> AsyncIterator[None]:

@@ -96,7 +96,7 @@ class LifecycleRoutes:
             handle.status = "exited"
             client = read_client(request.client_pid)
             if self._is_stop_of_all(client, request.client_pid, handle.service):
-                await self._changer.postpone_stop(handle.container, request)
+                await self._changer.stop_with_project(handle.container, request)
             elif not client.only_takes_over:
                 await self._changer.stop(handle.container, request)
             self._events.emit(handle, "die", exitCode=str(handle.exit_code))

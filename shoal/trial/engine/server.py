@@ -97,6 +97,7 @@ class ProjectEngine:
         for network in state.run.networks:
             with suppress(Unavailable):
                 await state.hosts.send(state.home, new_request("DELETE", f"/networks/{network}"))
+        await self.changer.finish_removals()
         async with self.changer.at_rest():
             state.run.is_over.set()
             state.run = TestRun(Handles(state.settings.project))

@@ -60,8 +60,6 @@ class LiveTestsEngine:
         self._report_refusals()
         if declarations.wanted:
             raise ProjectRedefined(declarations.wanted)
-        check_start, self.check_start = self.check_start, _check_nothing
-        await check_start()
         return running.result()
 
     def _report_refusals(self) -> None:
@@ -72,7 +70,20 @@ class LiveTestsEngine:
                 state.settings.record_gap(refusal)
 
     async def finish_run(self, run: UserTestsResult) -> UserTestsResult:
-        return await self.review(run, self._latest_changes) if self.review else run
+        if self.review:
+            run = await self.review(run, self._latest_changes)
+        check_start, self.check_start = self.check_start, _check_nothing
+        await check_start()
+        return run
+
+    @contextmanager
+    def making_all_stops(self) -> Iterator[Callable[[], bool]]:
+        changer = self.engine.changer
+        changer.makes_all_stops = True
+        try:
+            yield lambda: changer.has_stopped_project
+        finally:
+            changer.makes_all_stops = False
 
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         return [ExecPeriod(one.service, one.began - origin, one.ended - origin) for one in self._latest_execs]

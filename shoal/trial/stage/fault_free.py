@@ -17,7 +17,7 @@ from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.options import START_FACTOR, TryCommandOptions
 from shoal.trial.plan.choice import running_services
-from shoal.trial.stage.fresh_data import needs_fresh_data, renew_used_data
+from shoal.trial.stage.fresh_data import RunTests, needs_fresh_data, renew_used_data
 from shoal.trial.stage.stage import ExperimentsStopped, Stage
 from shoal.trial.stage.start_logs import describe_containers
 
@@ -74,6 +74,29 @@ async def wait_until_tests_pass(
         await stage.sleep(pause_after(failures))
 
 
+async def pass_with_all_stops(stage: Stage, wait_for_pass: RunTests) -> UserTestsResult:
+    """Return the first pass of the tests. Raises ExperimentsStopped.
+
+    Experiments must leave out a stop of the whole project at either end of the tests, because it would repair
+    what a fault has broken. That is sound only if the tests pass both with that stop and without it.
+    """
+    if stage.engine is None:
+        return await wait_for_pass()
+    with stage.engine.making_all_stops() as has_stopped_project:
+        first = await wait_for_pass()
+    if not has_stopped_project():
+        return first
+    await renew_used_data(stage)
+    try:
+        return await wait_for_pass()
+    except ExperimentsStopped as error:
+        reason = (
+            "the tests pass only if their first or last stop of the whole project happens, which would "
+            "repair what a fault has broken: name the service, as in docker compose stop SERVICE"
+        )
+        raise ExperimentsStopped(reason, error.output, error.logs) from None
+
+
 def _is_turned_away(stage: Stage, run: UserTestsResult) -> bool:
     """Return whether the tests have called in vain. If they pass then, they have skipped themselves."""
     if run.requests:
@@ -84,6 +107,7 @@ def _is_turned_away(stage: Stage, run: UserTestsResult) -> bool:
 
 async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -> FaultFreeBaseline:
     """Go on running the tests without faults, after their first pass. Raises ExperimentsStopped."""
+    started_at = max(stage.renewed_at, default=-math.inf)
     runs, on_used_data = await _repeat_tests(stage, tests)
     if on_used_data:
         first = runs[-1]
@@ -130,7 +154,7 @@ async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -
         start_s={container: max(0.0, first.began - since) for container, since in started.items()},
         connects_after_s={
             link: max(0.0, call.began - started.get(call.connection.caller_container, call.began))
-            for link, call in calls_at_start(stage.calls.calls_between(-math.inf), only_for_jobs).items()
+            for link, call in calls_at_start(stage.calls.calls_between(started_at), only_for_jobs).items()
         },
         log_forms={mask_numbers_and_ids(line.what) for line in printed.lines},
         jobs=jobs,

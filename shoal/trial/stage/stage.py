@@ -80,6 +80,12 @@ class TestsEngine(Protocol):
     async def finish_run(self, run: UserTestsResult) -> UserTestsResult:
         """Start the services that this latest run has left stopped, and return the run with its stops."""
 
+    def making_all_stops(self) -> AbstractContextManager[Callable[[], bool]]:
+        """Return a context in which the tests' stops of the whole project happen at once.
+
+        Its value tells whether there has been one.
+        """
+
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         """Return the tests' commands in services, in seconds since ``origin`` on the event loop's clock."""
 

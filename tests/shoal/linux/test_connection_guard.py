@@ -140,12 +140,10 @@ print(ctypes.CDLL(None).epoll_wait(events.fileno(), ctypes.create_string_buffer(
 
 
 def test_a_stopped_process_rests_until_it_is_continued(guarded):
-    script = (
-        """
+    script = """
         sh -c 'kill -STOP $$; echo second' &
         sleep 0.3; echo first; while kill -CONT $!; do sleep 0.1; done
     """
-    )
     assert guarded("sh", "-c", script).stdout == "first\nsecond\n"
 
 
