@@ -7,12 +7,19 @@ from shoal.trial.evidence.breakage import failure_signature
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Remark, RowFields, Undecided
-from shoal.trial.judge.ids import BACKGROUND, finding_id
+from shoal.trial.judge.ids import BACKGROUND, broad_id, finding_id
 from shoal.trial.judge.kinds import BROKEN_KINDS, new_finding
-from shoal.trial.plan.experiment import Method
+from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.records import Breakage, FollowUps, KnownCause, Recovery
 
 NAMED_CALLS_MAX = 3
+AT_RESTART = ("restart",)
+"""The place in the id of a caller that stays broken after its connections have ended."""
+_SILENT_METHODS = (
+    *(Method.HOLD_REPLY, Method.HOLD_CONNECT, Method.LATE_REPLY, Method.LOSE_SILENTLY, Method.FREEZE),
+    *(Method.SLOW, Method.DROP, Method.LOSE_REPLIES, Method.DROP_IDLE),
+)
+_RESTARTS_AT_A_CALL = (Method.FIRST_RECONNECTION, Method.SHUTDOWN, Method.KILL_AFTER_WRITE)
 DAMAGE_REMEDY = (
     "Leave nothing behind that blocks later requests: give a lock its expiry in the command that takes it, "
     "and make writes that belong together in one transaction."
@@ -28,6 +35,17 @@ def kind_of_breakage(method: Method) -> str:
         Method.LOSE_HOST: "dead-connection",
     }
     return kinds.get(method, "stays-broken")
+
+
+def place_of_breakage(experiment: Experiment) -> tuple[str, ...]:
+    """Return the place in the id of `stays-broken`: the request that a fault hits, and its sort of trouble.
+
+    The symptoms cannot tell two such bugs apart. So one bug has an id for each place that sets it off.
+    """
+    site, is_silent = experiment.site, experiment.method in _SILENT_METHODS
+    if site is None or site.is_blocking or experiment.method in _RESTARTS_AT_A_CALL:
+        return ("timeout",) if is_silent else AT_RESTART
+    return site.parent or BACKGROUND, "timeout" if is_silent else "error"
 
 
 def describe_breakage(seen: Breakage) -> str:
@@ -105,11 +123,28 @@ def judge_recovery(seen: Recovery) -> Conclusion:
 def judge_known_cause(seen: KnownCause, case: Case) -> Iterator[Conclusion]:
     """Say which earlier findings have shown again, and what they hide."""
     for finding in seen.findings:
-        yield Remark(f"it has set off {finding.id} again")
-        if finding.kind in (*BROKEN_KINDS, "lasting-damage", "lost-job") and case.options.replayed is None:
-            yield NotTested(
-                f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that"
-            )
+        name = broad_id(finding.id) if finding.kind == "stays-broken" else finding.id
+        yield Remark(f"it has set off {name} again")
+        if case.options.replayed is not None:
+            continue
+        if finding.kind in (*BROKEN_KINDS, "lasting-damage", "lost-job"):
+            yield NotTested(f"whether {finding.service} recovers from similar faults", f"{name} hides that")
+        is_alike = finding.kind == kind_of_breakage(case.experiment.method) == "stays-broken"
+        if is_alike and case.record.restarts and (here := _at_this_place(finding, case)).id not in case.known:
+            yield Confirmed(here)
+
+
+def _at_this_place(known: TryFinding, case: Case) -> TryFinding:
+    """Return a known breakage under the id of an experiment, so that the first run names all ids."""
+    return new_finding(
+        known.kind,
+        known.service,
+        f"{known.service} is also broken after {case.describe_event(known.callee)}.",
+        known.callee,
+        known.call,
+        place=place_of_breakage(case.experiment),
+        evidence=(f"Shoal restarted {known.service} without waiting, because of {known.id}.",),
+    )
 
 
 def judge_breakage(seen: Breakage, case: Case) -> Iterator[Conclusion]:
@@ -140,10 +175,12 @@ def judge_breakage(seen: Breakage, case: Case) -> Iterator[Conclusion]:
 def _accepted_breakage(seen: Breakage, case: Case) -> TryFinding | None:
     """Return the accepted finding that the culprit does not reconnect, if that may be the only cause."""
     link = _broken_link(seen, case)
-    known = case.known.get(finding_id("stays-broken", *link))
-    if known is None or not known.is_accepted or case.experiment.method is Method.LOSE_HOST:
+    broad = finding_id("stays-broken", *link)
+    known = [found for found in case.known.values() if broad_id(found.id) == broad]
+    if not known or case.experiment.method is Method.LOSE_HOST:
         return None  # after a lost host, Shoal gets here only if the culprit has not noticed the loss
-    return known if _broken_caller(seen, link, case).id != known.id else None
+    is_other_kind = _broken_caller(seen, link, case).kind != "stays-broken"
+    return known[0] if is_other_kind and all(found.is_accepted for found in known) else None
 
 
 def _judge_culprit(seen: Breakage, case: Case) -> Iterator[Confirmed]:
@@ -199,6 +236,7 @@ def _broken_caller(seen: Breakage, link: Link, case: Case) -> TryFinding:
         f"{summary} Restarting {culprit} repairs it.",
         callee,
         missing[0] if missing else "",
+        place=place_of_breakage(case.experiment) if kind == "stays-broken" else (),
         evidence=tuple(evidence),
         calls=case.shown_calls(seen.last),
         control_calls=case.shown_calls(seen.repaired) if seen.repaired else (),

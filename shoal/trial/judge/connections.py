@@ -67,11 +67,21 @@ def _missing_timeout(seen: Waited, site: CallSite, case: Case) -> TryFinding:
         f"{caller} was still waiting for {awaited} after {case.options.outage_s:g} s.",
         callee,
         site.kind,
+        place=[_awaited_in_id(site)],
         remedy=remedy,
         evidence=(evidence,),
         calls=seen.shown,
         control_calls=case.shown_calls(case.usual.runs[-1]),
     )
+
+
+def _awaited_in_id(site: CallSite) -> str:
+    """Name the calls for which a held one stands. For a store, the plan holds one read and one write."""
+    if site.kind == CONNECTING or (site.kind and not site.traits.has_one_timeout):
+        return site.kind
+    if not site.kind:
+        return "reply"
+    return "write" if site.is_write else "read"
 
 
 def judge_late_reply(seen: ReplyMixedUp, case: Case) -> Iterator[Conclusion]:

@@ -1,15 +1,15 @@
 """Recognizes trouble that an earlier finding explains, so that it is not examined again."""
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 
 from shoal.cluster.calls.entries import Call, Link, link_of
 from shoal.trial.evidence.breakage import failure_signature
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.findings import TryFinding
-from shoal.trial.judge.breakage import kind_of_breakage, symptom_of
-from shoal.trial.judge.ids import place_of
+from shoal.trial.judge.breakage import AT_RESTART, kind_of_breakage, place_of_breakage, symptom_of
+from shoal.trial.judge.ids import broad_id, finding_id, is_accepted, place_of
 from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.trial import NotMade, Trial
@@ -33,7 +33,7 @@ def skip_if_result_is_known(trial: Trial) -> None:
     if trial.options.replayed is not None or not (experiment.method in RECONNECTION_METHODS or is_of_poll):
         return
     findings = [
-        trial.known("stays-broken", link.caller, link.callee)
+        trial.known("stays-broken", link.caller, link.callee, place=AT_RESTART)
         for link in baseline.links
         if link.callee in experiment.services and experiment.caller in ("", link.caller)
         if link.is_kept_open or (link.caller, link.callee) in baseline.connects_after_s
@@ -47,11 +47,18 @@ def breakages_to_avoid(trial: Trial) -> list[TryFinding]:
     """Return the accepted findings that a caller does not reconnect, if they can hide another bug here."""
     if kind_of_breakage(trial.experiment.method) == "stays-broken":
         return []
-    return [
+    return _first_of_each_cause(
         found
         for found in trial.shared.recorder.result.findings
         if found.kind == "stays-broken" and found.is_accepted and found.callee in trial.experiment.services
-    ]
+    )
+
+
+def _first_of_each_cause(findings: Iterable[TryFinding]) -> list[TryFinding]:
+    first: dict[str, TryFinding] = {}
+    for finding in findings:
+        first.setdefault(broad_id(finding.id), finding)
+    return list(first.values())
 
 
 def known_damage(trial: Trial, failed: UserTestsResult) -> TryFinding | None:
@@ -79,12 +86,12 @@ def known_damage(trial: Trial, failed: UserTestsResult) -> TryFinding | None:
 async def restart_known_culprits(trial: Trial, spared: Collection[str]) -> list[str]:
     """Restart the containers that a finding explains, so that other causes show, and return their names."""
     copy, moved = trial.copy, await trial.moved_services()
-    known = [
+    known = _first_of_each_cause(
         finding
         for finding in trial.shared.recorder.result.findings
         if _explains_failure(finding, trial, moved)
         and not set(spared) >= set(copy.containers_of([finding.service]))
-    ]
+    )
     culprits = {finding.service for finding in known}
     containers = sorted(copy.containers_of(culprits))
     if known:
@@ -104,8 +111,12 @@ def _explains_failure(finding: TryFinding, trial: Trial, moved: Collection[str])
         )
     if trial.experiment.caller not in ("", finding.service):
         return False
-    if finding in trial.avoided:
+    if any(broad_id(finding.id) == broad_id(avoided.id) for avoided in trial.avoided):
         return trial.experiment.method is Method.LOSE_HOST and not _still_waits(trial, finding)
+    if finding.kind == "stays-broken" and finding.is_accepted:
+        place = place_of_breakage(trial.experiment)
+        here = finding_id(finding.kind, finding.service, finding.callee, place=place)
+        return is_accepted(here, trial.options)
     return finding.kind in ("stays-broken", kind_of_breakage(trial.experiment.method))
 
 

@@ -125,7 +125,7 @@ class _Wait(ABC):
         start = await self.find_start() or self.began
         shortened_to_s = self.limit_s if self.limit_s < trial.options.outage_s else 0.0
         left_s = start + (shortened_to_s or self.limit_s + MARGIN_S) - trial.stage.now()
-        if self.end() is None and trial.is_reported("no-timeout", trial.site.link):
+        if self.end() is None and _has_warning(trial):
             trial.note(NotMet(""))
         else:
             if left_s > NOTICE_S and self.end() is None:
@@ -244,12 +244,17 @@ class _UnansweredConnection(_Wait):
             self.trial.healed = stage.now()
 
 
+def _has_warning(trial: Trial) -> bool:
+    """Return whether a link needs no further wait. If one can fail the run, the user needs the id of each."""
+    return trial.options.fail_on == "broken" and trial.is_reported("no-timeout", trial.site.link)
+
+
 async def hold_reply(trial: Trial) -> None:
     """Hold one reply until the caller gives up. A long wait goes on beside the next experiments."""
     link, scope = trial.site.link, trial.scope_of(trial.site)
     step = HoldReplyStep(times=1, **scope)
     for _ in range(RUNS_MAX):
-        if trial.is_reported("no-timeout", link) or link in trial.shared.unmeasurable:
+        if _has_warning(trial) or link in trial.shared.unmeasurable:
             raise NotMade
         await trial.begin()
         await trial.copy.wait_for_turn()
@@ -276,7 +281,7 @@ async def hold_reply(trial: Trial) -> None:
 
 async def hold_connection(trial: Trial) -> None:
     """Drop the handshake of one new connection until the caller gives up. Pooled connections are reset."""
-    if trial.is_reported("no-timeout", trial.site.link):
+    if _has_warning(trial):
         raise NotMade
     await trial.copy.wait_for_turn()
     faults = [await trial.inject(drop_new_connections(trial, trial.site.link))]

@@ -70,8 +70,8 @@ def shared_cause(finding: TryFinding) -> object:
     """Return a value that is equal for the findings of one entry."""
     if finding.kind in OF_LINKS | OF_SERVICES:
         return finding.kind, finding.remedy, finding.is_accepted
-    is_of_call = finding.kind in KINDS_OF_ONE_CALL
-    return broad_id(finding.id) if is_of_call else finding.id, finding.remedy, finding.is_accepted
+    has_places = finding.kind in (*KINDS_OF_ONE_CALL, "stays-broken")
+    return broad_id(finding.id) if has_places else finding.id, finding.remedy, finding.is_accepted
 
 
 def group_findings(findings: Iterable[TryFinding]) -> list[FindingGroup]:

@@ -5,14 +5,14 @@ import pytest
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Web, jobs, notes, store, worker
 from tests.shoal.trial.simulated import Service, exact_ids_of
-from tests.shoal.trial.test_recovery import exiting
+from tests.shoal.trial.test_recovery import exiting, wedging
 from tests.shoal.trial.test_wrong_data import Locking
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.model import Handler
 
 RETRYING = Handler((("append", "repeat the call"),))
 NOTE, PAYMENT = "unsafe-retry:web:db:RPUSH@POST-notes-_", "unsafe-retry:web:db:RPUSH@PUT-notes-_"
-WEDGE = "stays-broken:worker:db"
+WEDGE = "stays-broken:worker:db@restart"
 
 
 def try_both_retries(*accepted):
@@ -100,3 +100,56 @@ def test_an_accepted_breakage_passes_alone_and_hides_no_other(habits, experiment
     )
     result = project.tried("db: kill", experiment, accepted=(WEDGE,))
     assert (result.verdict.word, result.findings[0].id) == (word, WEDGE), result.verdict
+
+
+class Leaking(Web):
+    """Loses its only connection in each of some methods if a call fails."""
+
+    def __init__(self, process, volume, leaks):
+        super().__init__(process, volume)
+        self.leaks, self.has_leaked = leaks, False
+
+    async def post(self, name):
+        await self.call("post", "SADD", name, "a-note-of-some-length")
+
+    async def get(self, name):
+        return await self.call("get", "LLEN", name)
+
+    async def call(self, method, *words):
+        if self.has_leaked:
+            raise ConnectionError
+        try:
+            return await self.db(*words)
+        except OSError:
+            self.has_leaked = method in self.leaks
+            raise
+
+
+def test_an_accepted_breakage_does_not_excuse_one_in_another_request():
+    def failing(leaks, accepted=()):
+        result = notes(Leaking.service(leaks=leaks)).tried("*lose each*", accepted=accepted)
+        exact_ids_of(result)
+        return tuple(found.id for found in result.findings if found.fails_run)
+
+    post, get = (f"stays-broken:web:db@{method}-notes-_:error" for method in ("POST", "GET"))
+    assert failing(["post"]) == (post,)
+    assert failing(["post", "get"], (post,)) == (get,)
+    assert failing(["post", "get"]) == (post, get)
+
+
+def test_the_ids_of_the_first_run_accept_a_breakage_that_many_faults_set_off():
+    first = notes(wedging()).tried()
+    ids = tuple(seen.id for seen in (*first.findings, *first.unexplained))
+    assert "\n".join(try_report_lines(first)).count("ERROR") == 1
+    assert [found.id for found in notes(wedging()).tried(accepted=ids).findings if found.fails_run] == []
+
+
+def test_an_accepted_wait_for_a_reply_does_not_excuse_one_for_a_connection():
+    def tried(accepted=(), **habits):
+        project = notes(Web.service(timeout_s=None, **habits))
+        return project.tried("*hold reply*", "*unanswered", fail_on="hangs", accepted=accepted)
+
+    ids = tuple(exact_ids_of(tried()))
+    assert sorted(ids) == ["no-timeout:web:db@read", "no-timeout:web:db@write"]
+    failing = [found.id for found in tried(ids, connect_timeout_s=None).findings if found.fails_run]
+    assert failing == ["no-timeout:web:db@connecting"]
