@@ -16,6 +16,7 @@ from .events import (
     RequestGrew,
 )
 from .kinds import MAX_KIND_LENGTH
+from .numbers import Numbers
 from .stream import ByteStream, Content, Reading, Unreadable
 
 MAX_OPEN_CALLS = 16384
@@ -58,8 +59,7 @@ class Call:
     has_request_ended: bool = False
     has_reply_begun: bool = False
     retry_key: int = 0
-    key_numbers: tuple[int, ...] = ()
-    other_numbers: tuple[int, ...] = ()
+    numbers: Numbers = field(default_factory=Numbers)
     is_reply_empty: bool = False
     reply_values: int | None = None
     """None if the whole reply counts as its values."""
@@ -105,8 +105,7 @@ class Conversation:
                     call.request.size,
                     call.request.digest,
                     call.retry_key,
-                    call.key_numbers,
-                    call.other_numbers,
+                    *call.numbers,
                 )
             )
 

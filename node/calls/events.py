@@ -47,9 +47,8 @@ class RequestEnded(NamedTuple):
     retry_key: int = 0
     """A checksum of what lets the callee recognize a retry, such as an idempotency key; 0 without one."""
     key_numbers: tuple[int, ...] = ()
-    """Checksums of the first numbers in the key of a Redis write. Each equals that of a reply with it."""
-    other_numbers: tuple[int, ...] = ()
-    """The same for its other arguments."""
+    other_numbers: tuple[int, ...] | None = None
+    """The two fields of a write's `Numbers`."""
 
 
 class ReplyBegan(NamedTuple):

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from ..model.call_protocols import Repeat
 from .conversation import Call
+from .numbers import numbers_in_http
 
 _KEY_HEADER = re.compile(rb"idempoten|dedup|repeatability-request-id|paypal-request-id|^if-(none-)?match$")
 _KEY_FIELD = re.compile(
@@ -46,9 +47,12 @@ def watch_request(call: Call, method: bytes, target: bytes, headers: Mapping[byt
 
 
 def read_key_of_body(call: Call) -> None:
-    """Take the key from the query or the body of a request that has ended, unless its head had one."""
+    """Take the numbers of a request that has ended, and its key unless its head had one."""
+    sample = bytes(call.request.sample or b"")
+    if call.is_write and b"\0" not in sample:  # gRPC and other binary formats hide their numbers
+        call.numbers = numbers_in_http(sample)
     if call.is_write and not call.retry_key:
-        keys = _KEY_FIELD.findall(call.request.sample or b"")
+        keys = _KEY_FIELD.findall(sample)
         call.retry_key = zlib.crc32(b" ".join(key for key in keys if key not in (b"null", b"None")))
 
 

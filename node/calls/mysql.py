@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from ..model.call_protocols import CallProtocol
 from .conversation import LOGIN, OK, Call, Conversation, Outcome, Parser, Request
+from .numbers import numbers_in_sql
 from .sql import parse_statements
 from .sql_connection import PREPARE, Prepared, PreparedStatements, Transaction
 from .stream import ByteStream, Content, Encrypted, Reading, Unreadable, summarize
@@ -128,7 +129,10 @@ class MysqlParser(Parser):
             self._statements.add(_LAST_PREPARED, prepared)
             self._waiting.append(_Waiting(command, self._calls.add_whole_request(PREPARE, content), prepared))
         elif command != _QUIT:
-            call = self._calls.add_whole_request(*self._describe(command, body, rest))
+            call = self._calls.begin_request(*self._describe(command, body, rest))
+            if command == _QUERY and call.repeat:
+                call.numbers = numbers_in_sql(body)
+            self._calls.end_request(call)
             self._waiting.append(_Waiting(command, call))
 
     def _describe(self, command: int, body: bytes, rest: Content) -> tuple[Request, Content]:

@@ -4,12 +4,14 @@ Without a transaction, the server commits at Sync, and may send rows and Command
 reply to such a write begins only with ReadyForQuery.
 """
 
+import io
 import re
 from collections import deque
 from dataclasses import dataclass
 
 from ..model.call_protocols import CallProtocol
 from .conversation import LOGIN, MAX_OPEN_CALLS, OK, Call, Conversation, Outcome, Parser, Request
+from .numbers import MAX_TEXT_BYTES, Numbers, numbers_in_sql
 from .sql import Effect, Statement, parse_statements
 from .sql_connection import PREPARE, Prepared, PreparedStatements, Transaction
 from .stream import ByteStream, Content, Encrypted, Reading, Unreadable, summarize
@@ -123,12 +125,13 @@ class PostgresqlParser(Parser):
     def _on_request(self, tag: int, head: bytes, rest: Content) -> None:
         if tag == _QUERY:
             statements = parse_statements(head, is_mysql=False, is_cut_short=rest.size > 1)
-            self._execute(tag, statements, summarize(head, rest))
+            numbers = numbers_in_sql(head) if any(map(_has_written_values, statements)) else Numbers()
+            self._execute(tag, statements, summarize(head, rest), numbers)
         elif tag == _EXECUTE:
             portal = self._portals.get(_split_name(head)[0])
-            self._execute(tag, [portal.statement], Content(portal.size, portal.digest))
+            self._execute(tag, [portal.statement], Content(portal.size, portal.digest), portal.numbers)
         elif tag == _FUNCTION:
-            self._execute(tag, [Statement("FUNCTION", Effect.UNKNOWN)], summarize(head, rest))
+            self._execute(tag, [Statement("FUNCTION", Effect.UNKNOWN)], summarize(head, rest), Numbers())
         elif tag in _LAST_REPLIES:
             self._prepare(tag, head, rest)
             self._tags_without_call.add(tag)
@@ -145,13 +148,19 @@ class PostgresqlParser(Parser):
             sql = after.partition(b"\0")[0]
             content = self._last_parsed = summarize(sql, rest)
             statement = parse_statements(sql, is_mysql=False, is_cut_short=sql == after)[0]
-            self._statements.add(name, Prepared(statement, content.size, content.digest))
+            text = sql[:MAX_TEXT_BYTES] if _has_written_values(statement) else b""
+            self._statements.add(name, Prepared(statement, content.size, content.digest, text=text))
         elif tag == _BIND:
             statement_name, parameters = _split_name(after)
             prepared = self._statements.get(statement_name)
             content = Content(prepared.size, prepared.digest)
             content.include(summarize(parameters, rest))
-            self._portals.add(name, Prepared(prepared.statement, content.size, content.digest))
+            is_known = bool(prepared.text) and len(parameters) < MAX_TEXT_BYTES
+            numbers = (
+                numbers_in_sql(prepared.text, _parameters_as_text(parameters)) if is_known else Numbers()
+            )
+            portal = Prepared(prepared.statement, content.size, content.digest, numbers=numbers)
+            self._portals.add(name, portal)
         elif tag == _CLOSE:
             (self._statements if head[:1] == b"S" else self._portals).remove(_split_name(head[1:])[0])
 
@@ -162,9 +171,10 @@ class PostgresqlParser(Parser):
         self._tags_without_call.clear()
         self._last_parsed = Content()
 
-    def _execute(self, tag: int, statements: list[Statement], content: Content) -> None:
+    def _execute(self, tag: int, statements: list[Statement], content: Content, numbers: Numbers) -> None:
         self._tags_without_call.clear()
         call = self._calls.begin_request(self._transaction.describe(statements, content), content)
+        call.numbers = numbers
         is_commit = tag == _EXECUTE and statements[0].effect is Effect.COMMIT
         self._expect(_Unanswered(tag, call, commits_later=call.is_write and not is_commit))
         if any(statement.awaits_rows for statement in statements):
@@ -249,6 +259,25 @@ def _read_result(stream: ByteStream, tag: int, length: int, call: Call) -> Readi
         is_of_rows = count["verb"] == b"SELECT"
         call.is_reply_empty = count["count"] == b"0" or (is_of_rows and call.is_reply_empty)
     call.reply.add(body)
+
+
+def _has_written_values(statement: Statement) -> bool:
+    return statement.effect is not Effect.READ and not statement.awaits_rows
+
+
+def _parameters_as_text(bind: bytes) -> list[bytes]:
+    """Return the values of a Bind message. A binary one of an integer's size counts as an integer."""
+    message, values = io.BytesIO(bind), []
+
+    def take_number(size: int) -> int:
+        return int.from_bytes(message.read(size), signed=True)
+
+    formats = [take_number(2) for _ in range(min(take_number(2), len(bind)))] or [0]
+    for index in range(min(take_number(2), len(bind))):
+        value = message.read(max(0, take_number(4)))
+        is_integer = formats[index % len(formats)] and len(value) in (2, 4, 8) and not value.isalnum()
+        values.append(b"%d" % int.from_bytes(value) if is_integer else value)
+    return values
 
 
 def _split_name(data: bytes) -> tuple[bytes, bytes]:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from ..model.call_protocols import CallProtocol, Repeat
 from .conversation import OK, Call, Conversation, Outcome, Parser, Request
+from .numbers import numbers_in
 from .redis_commands import COMMANDS, DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
 from .redis_keys import (
     NEEDS_LATER_ARGUMENTS,
@@ -57,13 +58,11 @@ REDIS_TRAITS = ProtocolTraits(
 
 _MAX_WORDS = 16
 _MAX_WORD_BYTES = 40
-_MAX_NUMBERS = 8
 _SCRIPT_HASH_BYTES = 40
 """A script counts with the size of its hash, because drivers send either for the same call."""
 _DESCRIBED_AT_END = DECIDED_BY_ARGUMENTS | NEEDS_LATER_ARGUMENTS
 _LENGTH = re.compile(rb".(-1|\d{1,10})\r\n")
 _COMMAND = re.compile(rb"[A-Za-z_][\w.-]{0,31}")
-_NUMBER = re.compile(rb"0*(\d+)")
 _ERROR_CODE = re.compile(rb"[A-Z]{2,24}\b")
 _MESSAGES = frozenset({"MESSAGE", "PMESSAGE", "SMESSAGE"})
 _OWN_TROUBLE = frozenset(
@@ -171,7 +170,8 @@ class RedisParser(Parser):
                 if skips_known_arguments(script):
                     call.retry_key = content.digest
                 if call.is_write:
-                    call.key_numbers, call.other_numbers = _numbers_in(words[1:2]), _numbers_in(words[2:])
+                    heads = [word.head for word in words]
+                    call.numbers = numbers_in(b"".join(heads[1:2]), b" ".join(heads[2:]))
                 self._calls.end_request(call)
                 if self._transaction:
                     self._transaction.content.include(content)
@@ -248,12 +248,6 @@ class RedisParser(Parser):
         self._calls.end_reply(first.call, outcome)
         if first.command == "RESET":
             self._are_arrays_pushed = False
-
-
-def _numbers_in(words: list[_Word]) -> tuple[int, ...]:
-    """Return checksums of the first numbers in the beginnings of some words."""
-    numbers = _NUMBER.findall(b" ".join(word.head for word in words))
-    return tuple(map(zlib.crc32, numbers[:_MAX_NUMBERS]))
 
 
 def _outcome(command: str, marker: bytes, words: list[bytes]) -> Outcome:

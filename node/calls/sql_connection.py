@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from .conversation import Request
+from .numbers import Numbers
 from .sql import Effect, Statement
 from .stream import Content
 
@@ -19,6 +20,10 @@ class Prepared(NamedTuple):
     size: int = 0
     digest: int = 0
     parameter_count: int = 0
+    text: bytes = b""
+    """The beginning of a statement that may write."""
+    numbers: Numbers = Numbers()
+    """Those of such a statement with its parameters."""
 
 
 _UNSEEN = Prepared(Statement("EXECUTE", Effect.UNKNOWN))

@@ -75,7 +75,7 @@ class Call:
     repeat: Repeat = ""
     retry_key: int = 0
     key_numbers: Sequence[int] = ()
-    other_numbers: Sequence[int] = ()
+    other_numbers: Sequence[int] | None = None
     outcome: CallOutcome = "pending"
     ended: float | None = None
     """When the outcome stopped being "pending"."""

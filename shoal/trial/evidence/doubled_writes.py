@@ -13,7 +13,7 @@ from shoal.trial.evidence.drawn_ids import effect_of_counting_twice
 from shoal.trial.evidence.executed_writes import Work, Writes, executed_writes
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult
-from shoal.trial.evidence.second_effect import SecondEffect, second_effect
+from shoal.trial.evidence.second_effect import SecondEffect, second_effect, shows_one_effect
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.tree import CallTree
 
@@ -35,6 +35,14 @@ class DoubledWrite:
     effect: SecondEffect
     is_of_second_job: bool
     """Whether a worker has got its job twice, because another service has repeated the message."""
+    is_served_twice: bool
+    """Whether the callee of ``sent`` has made all its writes again, with no sign that it knew the request."""
+
+    @property
+    def has_key(self) -> bool:
+        """Whether the writes were made for two requests with the same key."""
+        first, second = self.sent
+        return self.writes.first.caller != first.caller and 0 != first.retry_key == second.retry_key
 
 
 @dataclass(frozen=True)
@@ -164,7 +172,24 @@ class DoubledWriteFinder:
         if is_unread_job and effect is not SecondEffect.OTHER_DATA and self._is_queue_or_read_back(first):
             return None
         return DoubledWrite(
-            run=self.run, writes=retry, sent=sent, site=site, effect=effect, is_of_second_job=work.hit is None
+            run=self.run,
+            writes=retry,
+            sent=sent,
+            site=site,
+            effect=effect,
+            is_of_second_job=work.hit is None,
+            is_served_twice=self._is_served_twice(sent, work),
+        )
+
+    def _is_served_twice(self, sent: Retry, work: Work) -> bool:
+        """Return False if the server may have recognized a retry, and only counted or logged it."""
+        made = [
+            [call for call in work.writes if request in self._tree.ancestors_of(call)] for request in sent
+        ]
+        first, second = ([call.request_digest for call in calls] for calls in made)
+        has_added = all(call.repeat == "adds" and call.reply and not call.reply.is_empty for call in made[1])
+        return (
+            bool(first) and first == second and has_added and not shows_one_effect(sent, self.baseline.usual)
         )
 
     def _is_queue_or_read_back(self, write: Call) -> bool:

@@ -15,12 +15,15 @@ def effect_of_counting_twice(retry: Retry, work: Work) -> SecondEffect:
     """Return what a write has done that has added twice, judging by the later use of its answer.
 
     An answer in the key of a later write is an id. In a value, it may as well be the copy of a balance.
+    A write that Shoal cannot read may hold it in either place.
     """
     if retry.first.kind not in _COUNTS:
         return SecondEffect.ADDED
     if _uses_only_second_answer(retry, work, lambda call: call.key_numbers):
         return SecondEffect.NONE
-    if _uses_only_second_answer(retry, work, lambda call: call.other_numbers):
+    if _uses_only_second_answer(retry, work, lambda call: call.other_numbers or ()):
+        return SecondEffect.STORED_COUNT
+    if any(write.began > retry.second.began and write.other_numbers is None for write in work.writes):
         return SecondEffect.STORED_COUNT
     return SecondEffect.ADDED
 

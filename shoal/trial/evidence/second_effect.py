@@ -1,6 +1,8 @@
 """Reads from two executions of a write whether the second has had an effect of its own."""
 
+from collections.abc import Callable
 from enum import Enum, auto
+from operator import attrgetter
 
 from shoal.cluster.calls.entries import ANSWERED, Call, is_work
 from shoal.trial.evidence.executed_writes import has_same_target
@@ -18,7 +20,7 @@ class SecondEffect(Enum):
     NONE = auto()
     ADDED = auto()
     STORED_COUNT = auto()
-    """It has counted again, and a later write has stored its answer, which may be an id."""
+    """It has counted again, and a later write has or may have stored its answer, which may be an id."""
     OTHER_CONTENT = auto()
     """It had another key, id or time than the first."""
     OTHER_REPLY = auto()
@@ -58,9 +60,11 @@ def _effect_of_unknown_write(
         return SecondEffect.NONE
     is_empty = first.reply.is_empty and second.reply.is_empty
     has_other_values = bool(first.kind) and not is_empty and first.reply.values != second.reply.values
-    if has_same_key and not has_other_values:
-        return SecondEffect.NONE
     reads = _reads_of_result(second, run)
+    if has_same_key and not has_other_values:
+        # The size of a reply can change by chance, which must not outweigh a key.
+        has_changed = any(_is_usual_in(attrgetter("reply_digest"), read, usual) is False for read in reads)
+        return SecondEffect.OTHER_DATA if has_changed else SecondEffect.NONE
     are_usual = [_is_usual_reply(read, usual) for read in reads]
     if False in are_usual:
         return SecondEffect.OTHER_DATA
@@ -71,6 +75,14 @@ def _effect_of_unknown_write(
     if first.kind and _names_its_result(retry, usual):
         return SecondEffect.NONE
     return SecondEffect.UNSEEN if first.retry_key == second.retry_key else SecondEffect.OTHER_CONTENT
+
+
+def shows_one_effect(retry: Retry, usual: UsualCalls) -> bool:
+    """Return whether two successful answers show that their server has recognized a retry."""
+    first, second = retry.first.reply, retry.second.reply
+    if first is None or second is None or first.reply_class != "ok":
+        return False
+    return _is_recognized(retry, usual) or (first.values == second.values and _names_its_result(retry, usual))
 
 
 def _is_recognized(retry: Retry, usual: UsualCalls) -> bool:
@@ -130,16 +142,26 @@ def _reads_of_result(write: Call, run: UserTestsResult) -> list[Call]:
 
 def _is_usual_reply(read: Call, usual: UsualCalls) -> bool | None:
     """Return None if a read tells nothing, because its replies vary or have no numbers."""
+    for aspect in (attrgetter("reply_digest"), attrgetter("reply_size")):
+        if (is_usual := _is_usual_in(aspect, read, usual)) is not None:
+            return is_usual
+    sizes = _usual_values(attrgetter("reply_size"), read, usual)
+    return True if sizes and all(read.reply_size in other for other in sizes) else None
+
+
+def _is_usual_in(aspect: Callable[[Call], object], read: Call, usual: UsualCalls) -> bool | None:
+    """Return None if this aspect of a read's reply differs between the usual runs."""
+    values = _usual_values(aspect, read, usual)
+    if values and values[0] and all(other == values[0] for other in values):
+        return aspect(read) in values[0]
+    return None
+
+
+def _usual_values(aspect: Callable[[Call], object], read: Call, usual: UsualCalls) -> list[set[object]]:
     if read.reply is None or (read.traits.is_web and read.reply.is_empty):
-        return None
-    alike = [[call for call in run.calls if usual.key_of(call) == usual.key_of(read)] for run in usual.runs]
-    digests = [{call.reply_digest for call in calls} for calls in alike]
-    if digests[0] and all(other == digests[0] for other in digests):
-        return read.reply_digest in digests[0]
-    sizes = [{call.reply_size for call in calls} for calls in alike]
-    if sizes[0] and all(other == sizes[0] for other in sizes):
-        return read.reply_size in sizes[0]
-    return True if all(read.reply_size in other for other in sizes) else None
+        return []
+    key = usual.key_of(read)
+    return [{aspect(call) for call in run.calls if usual.key_of(call) == key} for run in usual.runs]
 
 
 def _usual_calls_like(call: Call, usual: UsualCalls) -> list[Call]:

@@ -5,7 +5,7 @@ A store's own reply proves it. Where only the callee knows what a call does, the
 
 from collections.abc import Iterator
 
-from shoal.cluster.calls.entries import is_work
+from shoal.cluster.calls.entries import is_work, link_of
 from shoal.trial.evidence.doubled_writes import DoubledWrite, DoubledWriteFinder
 from shoal.trial.evidence.second_effect import SecondEffect
 from shoal.trial.findings import Unexplained
@@ -17,12 +17,13 @@ from shoal.trial.result import TESTS
 
 _SEEN = {
     SecondEffect.ADDED: "Each execution of it adds to the data, and nothing has undone one of them.",
-    SecondEffect.STORED_COUNT: "A later write holds the second answer. If it is an id, no harm is done.",
+    SecondEffect.STORED_COUNT: "A later write may hold the second answer. If it is an id, no harm is done.",
     SecondEffect.OTHER_CONTENT: "The second had another key or content, so nothing marks it as a retry.",
     SecondEffect.OTHER_REPLY: "The two answers had different numbers or ids.",
     SecondEffect.OTHER_DATA: "A later read got another reply than it does without the fault.",
     SecondEffect.UNSEEN: "Shoal saw no idempotency key, and no answer shows that it was done only once.",
 }
+KEY_REMEDY = "Store the key in the same write as the result, and skip a request whose key is there."
 HOW_TO_DECIDE = (
     "Send the same idempotency key with each attempt, or let the test read the result back and count it. "
     "If the repetition is harmless, accept it."
@@ -44,7 +45,7 @@ def find_doubled_writes(case: Case) -> Iterator[DoubledWrite]:
 
 def judge_doubled_write(doubled: DoubledWrite, case: Case) -> Confirmed | OpenQuestion:
     """Return an error if the second effect is certain, and else a question that names the write."""
-    site, run, write, sent = doubled.site, doubled.run, doubled.writes.first, doubled.sent.first
+    site, run, write = doubled.site, doubled.run, doubled.writes.first
     is_of_job = doubled.is_of_second_job or case.experiment.method is Method.KILL_AFTER_WRITE
     place = place_of(site, is_one_write=True)
     name = case.usual.kind_of(write) or "a call that Shoal cannot read"
@@ -56,20 +57,21 @@ def judge_doubled_write(doubled: DoubledWrite, case: Case) -> Confirmed | OpenQu
     evidence = [f"{write.callee} answered both executions with success. {_SEEN[doubled.effect]}"]
     if not run.problem:
         evidence.append("The tests passed all the same.")
-    # A server with a key has only counted or logged the second request, unless it ignores that key.
-    has_key = (
-        write.caller != sent.caller
-        and sent.retry_key != 0
-        and sent.retry_key == doubled.sent.second.retry_key
-    )
-    if doubled.effect is SecondEffect.ADDED and not has_key:
+    if doubled.effect is SecondEffect.ADDED and (doubled.is_served_twice or not doubled.has_key):
+        kind, remedy = "repeated-job" if is_of_job else "unsafe-retry", ""
+        culprit, call = site.link, site.kind
+        if doubled.has_key:
+            cause += f" with the same key, which {write.caller} ignores"
+            kind, remedy = "unsafe-retry", KEY_REMEDY
+            culprit, call, place = link_of(write), case.usual.kind_of(write), (site.kind,)
         finding = new_finding(
-            "repeated-job" if is_of_job else "unsafe-retry",
-            site.link.caller,
+            kind,
+            culprit.caller,
             f"{cause}, so {name} takes effect twice in {write.callee}.",
-            site.link.callee,
-            site.kind,
+            culprit.callee,
+            call,
             place=place,
+            remedy=remedy,
             evidence=tuple(evidence),
             calls=case.shown_calls(run),
             control_calls=case.shown_calls(case.usual.runs[-1]),
@@ -83,4 +85,5 @@ def judge_doubled_write(doubled: DoubledWrite, case: Case) -> Confirmed | OpenQu
         calls=case.shown_calls(run),
     )
     causes = {finding_id(kind, *site.link, site.kind, place) for kind in ("unsafe-retry", "repeated-job")}
+    causes.add(finding_id("unsafe-retry", *link_of(write), case.usual.kind_of(write), [site.kind]))
     return OpenQuestion(question, lambda found: found.id in causes)

@@ -5,12 +5,13 @@ from contextlib import suppress
 
 import pytest
 
+from shoal.trial.judge.ids import broad_id
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Queueing, Web, new_name, notes, request, store, worker
 from tests.shoal.trial.simulated import Service, exact_ids_of, unexplained_of
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.model import PAYMENT_STYLES, ROLLBACKS, Checkout, Handler, Payment
-from tests.tools.known_truth.projects.payments import project_of
+from tests.tools.known_truth.projects.payments import Shop, project_of
 
 CHARGE = "unexplained:web:bank:POST-charges@POST-notes-_:repeated-write"
 
@@ -36,6 +37,13 @@ def test_a_repeated_post_is_named_whatever_it_answers_until_she_accepts_it(answe
 @pytest.mark.parametrize("answer", ["word", "id"])
 def test_a_repeated_grpc_method_needs_a_key_whatever_it_answers(answer):
     assert [paid("grpc", key, answer).verdict.word for key in ("same", "none")] == ["passed", "undecided"]
+
+
+@pytest.mark.parametrize(("style", "answer"), [("header", "empty"), ("body", "word"), ("put", "id")])
+def test_a_server_that_ignores_its_key_is_the_one_to_repair(style, answer):
+    result = paid(style, "same", answer, "without it")
+    assert [broad_id(exact) for exact in exact_ids_of(result)] == ["unsafe-retry:bank:ledger:INSERT-charges"]
+    assert paid(style, "same", answer, "with the key").verdict.word == "passed"
 
 
 def test_a_store_that_has_added_twice_fails_the_run():
@@ -152,6 +160,22 @@ def test_a_counter_that_hands_out_ids_may_skip_one(key, value, word):
     assert result.verdict.word == word
     if word == "failed":
         assert "INCR: does harm, although the tests pass" in "\n".join(try_report_lines(result))
+
+
+@pytest.mark.parametrize(
+    ("style", "word"),
+    [("unique", "passed"), ("header", "undecided"), ("filter", "undecided")],
+)
+def test_an_id_from_a_counter_may_go_to_another_server(style, word):
+    class Numbering(Shop):
+        async def post(self, name):
+            number = await Client(self.process, attempts=2)("INCR", "counter")
+            await self.pay(self.part, str(number), attempt=1)
+
+    project = project_of(part := Payment(style, "same"))
+    project.services |= {"db": Service(store)}
+    project.services["web"] = Service(lambda process, volume: Numbering(part, process, volume).run())
+    assert project.tried("*lose reply to INCR").verdict.word == word
 
 
 def test_a_request_that_uses_two_ids_is_an_error():

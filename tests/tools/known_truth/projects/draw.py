@@ -50,6 +50,9 @@ def draw_twins(chance, place):
             style, key = chance.choice(list(PAYMENT_STYLES)), chance.choice(["new", "none"])
             wrong = Payment(style, key, chance.choice(["empty", "word", "id"]))
             repairs = [replace(wrong, key="same")]
+            if style in ("header", "body", "put") and chance.random() < 0.5:
+                wrong = replace(wrong, key="same", ledger="without it")
+                repairs = [replace(wrong, ledger="with the key")]
         elif place == "checkout":
             wrong = Checkout(chance.choice(ROLLBACKS)[0], (), attempts=2)
             repairs = [Checkout(takes, undo, attempts) for takes, undo in ROLLBACKS for attempts in (1, 2)]

@@ -135,9 +135,16 @@ class Payment:
     """With "new", each attempt draws its own key. With "none", there is no key. "same" is right."""
     answer: str = "empty"
     """What a server of HTTP or gRPC says: "empty", a "word" that never changes, or the "id" of the charge."""
-    service = "web"
+    ledger: str = ""
+    """Whether a server of HTTP books in a database "with the key", which is unique there, or "without it"."""
+
+    @property
+    def service(self):
+        return "bank" if self.ledger else "web"
 
     def bug(self):
+        if self.ledger == "without it":
+            return "INSERT"
         return None if self.key == "same" else PAYMENT_STYLES[self.style]
 
 

@@ -15,7 +15,7 @@ from shoal.node.programs.resolve import NameNotResolved, address_of
 from tests.node.calls import mongodb_messages
 from tests.shoal.trial import applications as app
 from tests.shoal.trial.simulated import Service, SimulatedProject
-from tests.tools.known_truth.projects.model import Checkout
+from tests.tools.known_truth.projects.model import Checkout, Payment
 from tests.tools.known_truth.projects.stores import message, read_segment
 
 PORT = 7000
@@ -69,7 +69,12 @@ def project_of(part):
         servers = dict.fromkeys(REQUESTS, _serve_http) | dict.fromkeys(STATEMENTS, _serve_sql)
         servers |= dict.fromkeys(COMMANDS, _serve_redis) | dict.fromkeys(UPDATES, _serve_mongodb)
         services = {"bank": _server((servers | {"grpc": _serve_grpc})[part.style], part)}
-    services["web"] = Service(lambda process, volume: _Web(part, process, volume).run())
+        if part.ledger:
+            services = {
+                "ledger": _server(_serve_sql, Payment("unique", "same")),
+                "bank": _bank_with_ledger(part),
+            }
+    services["web"] = Service(lambda process, volume: Shop(part, process, volume).run())
     return SimulatedProject(services, _check_status)
 
 
@@ -78,7 +83,7 @@ async def _check_status(connect):
     await app.request(connect, "POST", app.new_name())
 
 
-class _Web(app.Web):
+class Shop(app.Web):
     def __init__(self, part, process, volume):
         super().__init__(process, volume)
         self.part = part
@@ -202,6 +207,26 @@ def _server(serve, payment):
     return Service(program)
 
 
+def _bank_with_ledger(payment):
+    key = "{key}" if payment.ledger == "with the key" else ""
+    ask = partial(_ask_sql, [f"INSERT INTO charges VALUES ('{{order}}', '{key}')"])
+
+    async def program(process, volume):
+        async def serve(stream):
+            request = await read_segment(stream)
+            key = re.search(rb"key-\d+", request)[0].decode()
+            await Shop(payment, process, volume).talk("ledger", ask, order=key[5:], key=key)
+            await _answer_http(
+                payment, _book(request if payment.ledger == "with the key" else b"", volume), stream
+            )
+
+        ended = asyncio.Future()
+        process.signals.on(signal.SIGTERM, lambda: ended.set_result(0))
+        return await app.serve(process, PORT, serve, ended)
+
+    return Service(program)
+
+
 def _book(request, volume):
     """Return the id of a request's charge, and whether it is new. Without a key, it always is."""
     key = re.search(rb"key-\d+", request)
@@ -212,7 +237,11 @@ def _book(request, volume):
 
 
 async def _serve_http(payment, volume, stream):
-    charge, is_new = _book(await read_segment(stream), volume)
+    await _answer_http(payment, _book(await read_segment(stream), volume), stream)
+
+
+async def _answer_http(payment, booked, stream):
+    charge, is_new = booked
     status = 201 if is_new else {"conflict": 409, "found": 200}.get(payment.style, 201)
     body = {"empty": "", "word": '{"ok": true}', "id": f'{{"id": {charge}}}'}[payment.answer]
     for part in filter(None, (f"HTTP/1.1 {status} X\r\nContent-Length: {len(body)}\r\n\r\n", body)):
