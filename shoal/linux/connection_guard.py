@@ -180,15 +180,18 @@ class _Guard:
 
     def _refusal_of_port(self, address: bytes, port: int, *, is_udp: bool) -> str:
         server_at = local_servers.receiver_at if is_udp else local_servers.listener_at
-        if port in self._rules.ports or not (inode := server_at(address, port)):
+        refusal = f"{PORT} {local_servers.as_text(address, port)}"
+        if port in self._rules.ports:
             return ""
+        if not (inode := server_at(address, port)):
+            return refusal if local_servers.is_in_container_network(address) else ""
         if inode not in self._allowed_sockets and not (is_udp and inode == self._refused_socket):
             self._allowed_sockets = local_servers.sockets_below(self._is_allowed_process)
         # A fault can close a port of the project during that search.
         if inode in self._allowed_sockets or not server_at(address, port):
             return ""
         self._refused_socket = inode
-        return f"{PORT} {local_servers.as_text(address, port)}"
+        return refusal
 
     def _is_allowed_process(self, process: int) -> bool:
         """Return whether a process is Shoal's or a guard. The guard of an earlier run may have a daemon."""

@@ -5,8 +5,10 @@ Sources: sock_diag(7) and proc(5).
 
 import errno
 import os
+import re
 import socket
 import struct
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
@@ -19,6 +21,7 @@ _REQUEST = struct.Struct("=BBxxI2s2x16s16x4x8s")
 _INODE = struct.Struct("=68xI")
 """linux/inet_diag.h, inet_diag_msg: its last field."""
 _ANSWER_BYTES_MAX = 8192
+_BRIDGE = re.compile(r"(docker\d+|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+)\s")
 _MAPPED_IPV4 = bytes(10) + b"\xff\xff"
 _LOOPBACK_OF_ANY = {bytes(4): bytes((127, 0, 0, 1)), bytes(16): bytes(15) + b"\1"}
 
@@ -69,6 +72,16 @@ def receiver_at(address: bytes, port: int) -> int:
                 if (is_wildcard or as_reached(bound) == address) and _is_own_address(address):
                     return int(row[9])
     return 0
+
+
+def is_in_container_network(address: bytes) -> bool:
+    """Return whether an IPv4 address lies on a bridge of this machine's Docker or Podman engine."""
+    if len(address) != 4 or _is_own_address(address):
+        return False
+    number = int.from_bytes(address, sys.byteorder)
+    with open("/proc/net/route", encoding="ascii", errors="replace") as file:
+        bridges = [line.split() for line in file if _BRIDGE.match(line)]
+    return any(number & int(row[7], 16) == int(row[1], 16) and int(row[7], 16) for row in bridges)
 
 
 def _family_of(address: bytes) -> socket.AddressFamily:

@@ -106,6 +106,25 @@ def test_no_datagram_reaches_a_server_of_the_user_unless_it_is_named(guarded, bo
         assert server.recv(9, socket.MSG_DONTWAIT) == b"abc"
 
 
+@pytest.mark.parametrize(("bridge", "logged"), [("br-0123456789ab", "port 172.30.0.2:5432\n"), ("lan", "")])
+def test_a_container_of_the_user_s_engine_is_refused_at_its_own_address(tmp_path, bridge, logged):
+    (log := tmp_path / "log").touch()
+    code = f"""
+import os, subprocess, sys
+from shoal.linux.connection_guard import Rules, command_prefix
+for line in ("link add {bridge} type bridge", "addr add 172.30.0.1/24 dev {bridge}", "link set {bridge} up"):
+    subprocess.run(["ip", *line.split()], check=True)
+rules = Rules({str(log)!r}, [], [], os.readlink("/proc/self/ns/net"), [], 0)
+call = "import socket; socket.socket(type=socket.SOCK_DGRAM).connect_ex(('172.30.0.2', 5432))"
+subprocess.run([*command_prefix(rules), sys.executable, "-Sc", call], check=True)
+"""
+    in_own_network = "unshare", "--map-root-user", "--net"
+    if subprocess.run([*in_own_network, "ip", "link", "add", "b", "type", "bridge"], check=False).returncode:
+        pytest.skip("this machine allows no network namespace with a bridge")
+    subprocess.run([*in_own_network, sys.executable, "-c", code], check=True, start_new_session=True)
+    assert log.read_text() == logged
+
+
 def test_the_command_gets_no_ring_that_would_connect_past_the_guard(guarded):
     code = "import ctypes as c; c.CDLL(None, use_errno=True).syscall(425, 1, None); print(c.get_errno())"
     assert guarded(sys.executable, "-Sc", code).stdout == f"{errno.ENOSYS}\n"
