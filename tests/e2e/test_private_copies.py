@@ -302,6 +302,7 @@ def test_a_copy_that_would_fill_the_disk_is_refused(sh, data):
 
 
 CONTAINERS_OF_TESTS = """
+docker volume create -o type=none -o o=bind -o device=$PWD/outer outer
 docker compose run --rm -T seed
 docker compose run --rm -T -v $PWD/extra:/extra web rm -f /extra/a
 docker run --rm -v $PWD/site:/s alpine:built-in sh -ec 'grep sample /s/a; rm -f /s/b'
@@ -315,13 +316,13 @@ true
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_the_containers_of_her_tests_work_on_the_copies(sh):
-    hers = "site/a site/b site/c uploads/a named/a extra/a store/a"
-    sh(f"cd app; mkdir site uploads named extra store plain unused; echo mine | tee {hers} plain/a")
+    hers = "site/a site/b site/c uploads/a named/a extra/a store/a outer/a"
+    sh(f"cd app; mkdir site uploads named extra store outer plain unused; echo mine | tee {hers} plain/a")
     seed = {
         "image": "alpine:built-in",
         "profiles": ["tools"],
-        "command": ["sh", "-ec", "echo sample | tee /site/a /uploads/new; rm -f /uploads/a /named/a"],
-        "volumes": ["./site:/site", "./uploads:/uploads", "named:/named"],
+        "command": ["sh", "-ec", "echo sample | tee /site/a /uploads/new; rm -f /uploads/a /named/a /o/a"],
+        "volumes": ["./site:/site", "./uploads:/uploads", "named:/named", "outer:/o"],
     }
     services = {
         "web": {**IDLE, "volumes": ["./site:/site", "./store:/store"], "labels": {"shoal.data": "/store"}},
@@ -329,9 +330,9 @@ def test_the_containers_of_her_tests_work_on_the_copies(sh):
         "unused": {**seed, "volumes": ["./unused:/unused"]},
     }
     named = {"driver_opts": {"type": "none", "o": "bind", "device": "${PWD}/named"}}
-    sh.write(services, volumes={"named": named})
+    sh.write(services, volumes={"named": named, "outer": {"external": True}})
     (sh.folder / "app/t.sh").write_text(CONTAINERS_OF_TESTS)
     said = sh("cd app; shoal try --copies 1 --budget 1s -- sh t.sh || true")
-    assert sh(f"cd app; cat {hers} uploads/new ended; ls plain").split() == [*["mine"] * 7, "sample"], said
+    assert sh(f"cd app; cat {hers} uploads/new ended; ls plain").split() == [*["mine"] * 8, "sample"], said
     assert "a private copy of ./uploads is mounted in seed" in said
     assert "./unused" not in said

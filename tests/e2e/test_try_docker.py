@@ -121,10 +121,10 @@ def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
         test "$(docker exec ci-web-1 cat /tmp/sent)" = $$
         test "$(echo piped | docker-compose -p ci exec -T web cat)" = piped
         test "$($compose exec -T web sh -c 'exit 7' || echo $?)" = 7
-        $compose run --rm web {TEST} web:8000
+        $compose run --rm web {TEST} ci-web-1.ci_default:8000
         test "$($compose run --rm web sh -c 'exit 8' || echo $?)" = 8
         $compose run --rm web sh -c 'cd /.shoal-try && : >>log && ! touch sitecustomize.py && ! rm log'
-        $compose down --volumes --remove-orphans
+        $compose down --volumes --remove-orphans -t 0
         test -z "$($compose ps --all --quiet)"
     """
     assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}

@@ -85,6 +85,8 @@ class ContainerRoutes:
             except Unsupported as error:
                 raise state.refusal(f"create {service}", str(error)) from None
             state.learn_project_name(labels[PROJECT_LABEL])
+            if is_service:
+                state.settings.declarations.adopt_name(state.project_name)
             if replica and state.settings.declarations.wanted:
                 return self._pretend_to_create(request.query_value("name"), labels)
             if is_service and replica:
@@ -203,8 +205,10 @@ class ContainerRoutes:
     @route("POST", "/containers/{id}/exec")
     async def create_exec(self, request: Request, term: str) -> Answer:
         """Create an exec. It belongs to the tests, unless it is detached and so may be a server."""
-        await self._state.require_right_project()
         state, body = self._state, request.json_body()
+        if state.run.handles.find(term):
+            state.settings.declarations.adopt_name(state.project_name)
+        await state.require_right_project()
         handle, host, request = await self._locate(request, term)
         if handle and handle.status != "running":
             raise Conflict(f"container {handle.id} is not running")

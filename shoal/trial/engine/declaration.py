@@ -46,6 +46,8 @@ class Definition:
     """The services that end by themselves, and that the tests start. Shoal does not start them."""
     has_prepared_files: bool = False
     """Whether the tests have written the files for its builds and mounts before Shoal starts it."""
+    is_renamed: bool = False
+    """Whether it has got its name from the tests."""
 
 
 class ProjectRedefined(Exception):
@@ -104,6 +106,16 @@ class Declarations:
         """Ask for another start of the same project. One is enough, since each run prepares the same."""
         if self.may_lack_prepared_files:
             self.ask_for(replace(self.latest, reason=reason, has_prepared_files=True))
+
+    def adopt_name(self, name: str) -> None:
+        """Ask for the project under the tests' name, from which its containers get their names in DNS.
+
+        It is renamed only once, since some tests invent a name for each run.
+        """
+        latest = self.latest
+        if name != latest.model["name"] and not (self.is_fixed or latest.is_renamed):
+            reason = f"the tests call the project {name}"
+            self.ask_for(replace(latest, model=_renamed(latest.model, name), reason=reason, is_renamed=True))
 
     async def learn(self, labels: Mapping[str, str], client: int, replica: int) -> bool:
         """Take the labels of a container that the Compose process ``client`` creates. Raises Unsupported.
@@ -181,6 +193,19 @@ def _with_services(whole: Model, names: list[str], left_out: frozenset[str]) -> 
     """Return the part of a project that has these services, and what they need."""
     empty = {**without_keys(whole, "networks", "volumes", "secrets", "configs"), "services": {}}
     return with_services_enabled({**empty, ALL_PROFILES: whole}, set(names) - left_out)
+
+
+def _renamed(model: Model, name: str) -> Model:
+    """Return a project as Compose prints it under another name."""
+    renamed = {**model, "name": name}
+    for section in model.keys() & {"networks", "volumes"}:
+        renamed[section] = dict(model[section])
+        for key, entry in model[section].items():
+            if (entry or {}).get("name") == f"{model['name']}_{key}":
+                renamed[section][key] = {**entry, "name": f"{name}_{key}"}
+    if ALL_PROFILES in model:
+        renamed[ALL_PROFILES] = _renamed(model[ALL_PROFILES], name)
+    return renamed
 
 
 def _scaled_like(service: deploy.Service, running: deploy.Service | None) -> deploy.Service:

@@ -76,7 +76,7 @@ def _missing_timeout(seen: Waited, site: CallSite, case: Case) -> TryFinding:
 
 
 def _awaited_in_id(site: CallSite) -> str:
-    """Name the calls for which a held one stands. For a store, the plan holds one read and one write."""
+    """Name the calls for which a held one stands. With one timeout for all, they are reads or writes."""
     if site.kind == CONNECTING or (site.kind and not site.traits.has_one_timeout):
         return site.kind
     if not site.kind:

@@ -140,7 +140,9 @@ class _Starts:
         self.output.log(f"Shoal's own start has failed: {problem}")
         options, settings = self.runner.options, self.runner.scenario.settings
         found = discover_project(options, settings, self.output.log, local_images=self.local_images)
-        return found if found and found.model["services"] != failed.model["services"] else None
+        if found and any(found.model[key] != failed.model[key] for key in ("name", "services")):
+            return found
+        return None
 
     def add_notes(self, *new: str) -> None:
         self.notes.update(dict.fromkeys(new))

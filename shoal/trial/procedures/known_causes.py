@@ -9,7 +9,7 @@ from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.findings import TryFinding
 from shoal.trial.judge.breakage import AT_RESTART, kind_of_breakage, place_of_breakage, symptom_of
-from shoal.trial.judge.ids import broad_id, finding_id, is_accepted, place_of
+from shoal.trial.judge.ids import broad_id, finding_id, is_covered, place_of
 from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.trial import NotMade, Trial
@@ -116,7 +116,7 @@ def _explains_failure(finding: TryFinding, trial: Trial, moved: Collection[str])
     if finding.kind == "stays-broken" and finding.is_accepted:
         place = place_of_breakage(trial.experiment)
         here = finding_id(finding.kind, finding.service, finding.callee, place=place)
-        return is_accepted(here, trial.options)
+        return is_covered(here, trial.options.accepted)
     return finding.kind in ("stays-broken", kind_of_breakage(trial.experiment.method))
 
 

@@ -150,6 +150,6 @@ def test_an_accepted_wait_for_a_reply_does_not_excuse_one_for_a_connection():
         return project.tried("*hold reply*", "*unanswered", fail_on="hangs", accepted=accepted)
 
     ids = tuple(exact_ids_of(tried()))
-    assert sorted(ids) == ["no-timeout:web:db@read", "no-timeout:web:db@write"]
+    assert sorted(ids) == ["no-timeout:web:db@LLEN", "no-timeout:web:db@RPUSH"]
     failing = [found.id for found in tried(ids, connect_timeout_s=None).findings if found.fails_run]
     assert failing == ["no-timeout:web:db@connecting"]

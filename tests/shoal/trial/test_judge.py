@@ -194,10 +194,10 @@ def test_a_busy_machine_casts_no_doubt_on_what_another_experiment_has_shown():
 @pytest.mark.parametrize(
     ("method", "fields", "found"),
     [
-        (Method.LONG_OUTAGE, {"reconnected": {Link("web", "db")}}, "stays-broken:web:db"),
-        (Method.NEW_ADDRESS, {"reconnected": {Link("web", "db")}}, "stays-broken:web:db"),
+        (Method.LONG_OUTAGE, {"reconnected": {Link("web", "db")}}, "stays-broken:web:db@restart"),
+        (Method.NEW_ADDRESS, {"reconnected": {Link("web", "db")}}, "stays-broken:web:db@restart"),
         (Method.KILL, {"moved": {"db"}}, "stale-address:web:db"),
-        (Method.KILL, {}, "stays-broken:web:db"),
+        (Method.KILL, {}, "stays-broken:web:db@restart"),
         (Method.KILL, {"culprit": ""}, "lasting-damage:db@background"),
         (Method.LOSE_REPLY, {"culprit": "", "ailing_services": ["web", "db"]}, "lasting-damage:db@start"),
     ],

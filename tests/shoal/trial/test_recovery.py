@@ -18,7 +18,7 @@ from tests.shoal.trial.applications import (
     store,
     worker,
 )
-from tests.shoal.trial.simulated import Service, gaps_of, ids_of, now
+from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, now
 
 START = "db: away while callers start"
 
@@ -249,7 +249,7 @@ def test_the_scenario_of_a_leak_repeats_the_experiments_that_have_added_up():
             self.db.host = "db" if self.leaked < 2 else "nowhere"
 
     project = notes(Leaking.service())
-    (found,) = ids_of(project.tried("*lose reply to RPUSH", "*lose each LLEN"))
+    (found,) = exact_ids_of(project.tried("*lose reply to RPUSH", "*lose each LLEN"))
     first, second = "web -> db: lose reply to RPUSH", "web -> db: lose each LLEN"
     assert project.runner.recorder.reproductions[found] == (second, first, second)
 
