@@ -119,7 +119,7 @@ call = "import socket; socket.socket(type=socket.SOCK_DGRAM).connect_ex(('172.30
 subprocess.run([*command_prefix(rules), sys.executable, "-Sc", call], check=True)
 """
     in_own_network = "unshare", "--map-root-user", "--net"
-    if subprocess.run([*in_own_network, "ip", "link", "add", "b", "type", "bridge"], check=False).returncode:
+    if subprocess.run([*in_own_network, "ip", "link", "add", "b0", "type", "bridge"], check=False).returncode:
         pytest.skip("this machine allows no network namespace with a bridge")
     subprocess.run([*in_own_network, sys.executable, "-c", code], check=True, start_new_session=True)
     assert log.read_text() == logged
