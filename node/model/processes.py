@@ -41,6 +41,8 @@ class UnwatchedFiles(msgspec.Struct, frozen=True, kw_only=True):
 
     ages_s: dict[str, float] = {}
     """By path: how long ago the file was last written."""
+    unread_ages_s: dict[str, float] = {}
+    """For those of them that certainly nobody has read: how long ago the file was created."""
     started_ago_s: float = 0.0
     """How long ago the container was last started."""
     is_of_stubs: bool = False

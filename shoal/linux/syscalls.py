@@ -31,14 +31,15 @@ RENAME_NOREPLACE, RENAME_EXCHANGE, FALLOC_FL_KEEP_SIZE = 1, 2, 1
 _PIDFD_SEND_SIGNAL, _OPEN_TREE, _MOVE_MOUNT, _PIDFD_OPEN = 424, 428, 429, 434
 _OPENAT2, _MOUNT_SETATTR = 437, 442
 _NUMBERS = {
-    "x86_64": (250, 316, 317, 200),
-    **dict.fromkeys(("aarch64", "riscv64", "loongarch64"), (219, 276, 277, 130)),  # asm-generic/unistd.h
+    "x86_64": (250, 316, 317, 200, 332),
+    **dict.fromkeys(("aarch64", "riscv64", "loongarch64"), (219, 276, 277, 130, 291)),  # asm-generic/unistd.h
 }
 # On any other machine, those numbers mean other calls. The kernel refuses -1 with ENOSYS.
-_KEYCTL, _RENAMEAT2, _SECCOMP, _TKILL = _NUMBERS.get(os.uname().machine, (-1, -1, -1, -1))
+_KEYCTL, _RENAMEAT2, _SECCOMP, _TKILL, _STATX = _NUMBERS.get(os.uname().machine, (-1,) * 5)
 _SIGSTOP = 19
 
 _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = -100, 0x1000, 0x8000
+_AT_SYMLINK_NOFOLLOW, _STATX_BTIME, _STATX_ATTR_MOUNT_ROOT, _STATX_BYTES = 0x100, 0x800, 0x2000, 256
 _OPEN_TREE_CLONE = 1
 _MOVE_MOUNT_F_EMPTY_PATH, _MOVE_MOUNT_T_SYMLINKS = 4, 0x10
 _MOUNT_ATTR_RDONLY = 1
@@ -184,6 +185,28 @@ def _open_at(root: int, path: str, flags: int, resolve: int) -> int:
 def rename(directory: int, name: bytes, new_directory: int, new_name: bytes, flags: int) -> None:
     """Rename an entry of an open directory (renameat2(2))."""
     _check_syscall_result(_libc.syscall(_RENAMEAT2, directory, name, new_directory, new_name, flags))
+
+
+def _statx(path: str) -> ctypes.Array[ctypes.c_char]:
+    status = ctypes.create_string_buffer(_STATX_BYTES)
+    result = _libc.syscall(_STATX, _AT_FDCWD, os.fsencode(path), _AT_SYMLINK_NOFOLLOW, _STATX_BTIME, status)
+    _check_syscall_result(result, path)
+    return status
+
+
+def birth_time_ns(path: str) -> int | None:
+    """Return when a file was created; None if its file system does not record that (statx(2))."""
+    mask, seconds, nanoseconds = struct.unpack_from("=I76xqI", _statx(path))
+    return seconds * 10**9 + nanoseconds if mask & _STATX_BTIME else None
+
+
+def is_mount_point(path: str) -> bool:
+    """Return whether something is mounted at a path (statx(2)).
+
+    os.path.ismount compares devices, and so says that of every file in an overlay of several file systems.
+    """
+    (attributes,) = struct.unpack_from("=8xQ", _statx(path))
+    return bool(attributes & _STATX_ATTR_MOUNT_ROOT)
 
 
 def fallocate(file: int, mode: int, offset: int, length: int) -> None:

@@ -85,3 +85,53 @@ def test_a_script_is_undecided_if_data_names_only_one_of_two_folders():
 
     with pytest.raises(shoal.Undecided, match="could lose nothing of /tmp/snapshot in db"):
         script()
+
+
+KEEPER = """
+import os, sys, time
+def write(path, mode, text):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, mode) as file:
+        file.write(text), file.flush(), os.fsync(file.fileno())
+write("/srv/wal", "a", "x")
+write("/opt/app.conf", "w", "port 1"), open("/opt/app.conf").read()
+log = open("/var/log/app.log", "a", buffering=1)
+print("started", file=log)
+if sys.argv[1:]:
+    for path in filter(os.path.exists, ["/var/log/kafka/0.log", "/opt/term"]):
+        open(path).read()
+    if not os.path.exists("/opt/term"):
+        while not os.path.exists("/srv/go"):
+            time.sleep(0.02)
+        write("/opt/term", "w", "7")
+    os.makedirs("/var/log/kafka", exist_ok=True)
+    segment = open("/var/log/kafka/0.log", "a", buffering=1)
+    print("record", file=segment)
+write("/srv/starts", "a", "x")
+time.sleep(999)
+"""
+
+
+@pytest.mark.parametrize("engine", ["play", "sim"])
+def test_a_file_that_the_server_reads_back_counts_wherever_it_lies(play, engine, request):
+    if engine == "sim":
+        request.getfixturevalue("guest_kernel")
+    server = {"image": "python:built-in", "restart": "always", "init": True}
+    services = {
+        "db": server | {"command": ["python3", "-c", KEEPER, "keeps state"], "volumes": ["kept:/srv"]},
+        "right": server | {"command": ["python3", "-c", KEEPER], "volumes": ["/srv"]},
+    }
+
+    def starts(at, name, expected):
+        command = ["sh", "-c", f"touch /srv/go; grep {expected} /srv/starts"]
+        return {"at": at, "do": "exec", "container": name, "command": command, "within": "60s"}
+
+    timeline = [
+        *(starts("0s", name, "x") | {"blocks": True} for name in services),
+        KILL,
+        *(starts("2s", name, "xx") for name in services),
+    ]
+    result = play(services, engine, place=dict.fromkeys(services, "node-2"), timeline=timeline)
+    (reason,) = result["undecided"]
+    assert "could lose nothing of /opt/term" in reason
+    assert "/var/log/kafka/0.log in db," in reason

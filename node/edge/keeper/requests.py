@@ -190,7 +190,7 @@ class FileRequestHandlers:
 
     def written_files(
         self,
-        reply: ReplySender[dict[str, float]],
+        reply: ReplySender[dict[str, dict[str, float]]],
         changed: list[str],
         mounts: list[str],
         since_s: float,
@@ -198,7 +198,7 @@ class FileRequestHandlers:
     ) -> None:
         """Reply with the ages of the files among ``changed``, and of those that have changed in mounts."""
 
-        def work() -> dict[str, float]:
+        def work() -> dict[str, dict[str, float]]:
             archives.enter_container_root(**root)
             return list_written_files(changed, mounts, since_s)
 

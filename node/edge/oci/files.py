@@ -190,7 +190,7 @@ class RealContainerFiles:
             and not (mount.read_only or mount.host_path or mount.options or self.watched.is_watched(mount))
             and not (mount.type == "bind" and is_path_in_folders(mount.source, *KERNEL_FOLDERS))
         ]
-        ages_s: dict[str, float] = await (await self.keeper()).run_request(
+        listed: dict[str, dict[str, float]] = await (await self.keeper()).run_request(
             FileRequestHandlers.written_files,
             changed=changed,
             mounts=mounts,
@@ -198,7 +198,9 @@ class RealContainerFiles:
             root=await self._root_file_system_spec(),
         )
         started_ago_s = time.time() - parse_rfc3339(container.state.started)
-        return UnwatchedFiles(ages_s=ages_s, started_ago_s=started_ago_s)
+        return UnwatchedFiles(
+            ages_s=listed["ages_s"], unread_ages_s=listed["unread_ages_s"], started_ago_s=started_ago_s
+        )
 
     async def delete_container_directory(self) -> None:
         """Have the keeper delete the container's directory, without waiting for it."""

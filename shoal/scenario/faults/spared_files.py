@@ -1,11 +1,13 @@
 """Finds the files that a power failure could not reach, and records a gap if a check may have relied on them.
 
 Real programs lose unsynced data only in watched volumes. Their other files survive, whether synced or not.
-So does every file that a stub writes.
+So does every file that a stub writes. Such a file is taken for data unless it looks like a log or a
+configuration. Looks can deceive, so even that one counts if the container may have read it back.
 """
 
 import asyncio
-from collections.abc import Collection
+import math
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
@@ -19,13 +21,15 @@ from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.worlds.testbed import Testbed
 
-NO_DATA_FOLDERS = ("/dev", "/etc", "/run", "/var/cache", "/var/log", "/var/run")
-NO_DATA_FILES = (
+SYSTEM_FOLDERS = ("/etc", "/run", "/var/run")
+"""Entrypoints change files there once, at the first start."""
+LOG_FOLDERS = ("/var/cache", "/var/log")
+LEFTOVERS = (
+    "/dev/*",
     "*.pid",
     "*.lock",
     "*.pyc",
     "*/.*_history",
-    "*/.cache/*",
     "*/.mongodb/*",
     "*/.npm/*",
     "*/hsperfdata_*/*",
@@ -33,6 +37,8 @@ NO_DATA_FILES = (
 """What runtimes and command-line clients leave behind."""
 START_S = 3.0
 """How long after its start a container may still be writing its configuration."""
+TICK_S = 0.05
+"""The kernel stamps files with a coarse clock, so a write can seem this much older."""
 FILES_SHOWN = 3
 REMEDY = "name the folder in `data`"
 STUB_REMEDY = (
@@ -45,39 +51,51 @@ STUB_REMEDY = (
 class _Listing:
     """The unwatched files of a container at one moment. Times are seconds since the start of the run."""
 
+    at: float
     started: float
     modified: dict[str, float]
+    unread: dict[str, float]
+    """When each file was created that nobody has read."""
     open_files: Collection[str]
     is_of_stubs: bool
 
-    def files_with_data(self, named: NamedFiles, *, has_watched_data: bool) -> list[str]:
-        """Return the files that may hold data.
+    def looks_like_data(self, path: str, *, has_watched_data: bool) -> bool:
+        """Return whether a file counts even if nobody has read it.
 
-        A file that a check names always counts. If a container has data in watched volumes, only those other
-        files count that it keeps writing.
+        If a container has data in watched volumes, only those other files do that it keeps writing.
         """
-        files = [path for path in self.modified if _may_hold_data(path)]
-        if has_watched_data:
-            files = [path for path in files if self._is_in_use(path) and "/logs/" not in path]
-        return sorted({*files, *(path for path in self.modified if _is_checked(path, named))})
+        if is_path_in_folders(path, *SYSTEM_FOLDERS, *LOG_FOLDERS) or "/.cache/" in path:
+            return False
+        if not has_watched_data:
+            return True
+        is_kept_up = self.is_written_at_work(path) or 0 <= self.modified[path] < self.started - TICK_S
+        return is_kept_up and "/logs/" not in path
 
-    def _is_in_use(self, path: str) -> bool:
-        modified = self.modified[path]
-        is_from_start = modified < 0 or self.started <= modified < self.started + START_S
-        return path in self.open_files or not is_from_start
+    def is_written_at_work(self, path: str) -> bool:
+        """Return whether a file is open for writing, or was written after the container had started up."""
+        return path in self.open_files or self.modified.get(path, -math.inf) >= max(0, self.started + START_S)
 
 
-def _may_hold_data(path: str) -> bool:
-    return not (is_path_in_folders(path, *NO_DATA_FOLDERS) or _is_leftover(path))
+def _may_be_read_back(
+    path: str, before: _Listing, after: _Listing, installed_at: float, failed_at: float
+) -> bool:
+    """Return whether a container may have read what it had written to a file before a power failure.
+
+    Both listings are the same if there is none from before the failure.
+    """
+    if path not in after.modified:  # it may have been read first
+        return before.is_written_at_work(path)
+    replaced_from = after.started + START_S if before is after else before.at
+    if after.unread.get(path, math.inf) < replaced_from:
+        return False
+    is_inherited = installed_at - TICK_S <= after.modified[path] < failed_at
+    if is_inherited and not is_path_in_folders(path, *SYSTEM_FOLDERS):
+        return True
+    return before.is_written_at_work(path) or after.is_written_at_work(path)
 
 
 def _is_leftover(path: str) -> bool:
-    return any(fnmatchcase(path, pattern) for pattern in NO_DATA_FILES)
-
-
-def _is_checked(path: str, named: NamedFiles) -> bool:
-    # A client that gets the folder of a socket does not read the lock beside it.
-    return named.has_file(path) or (named.has_folder_of(path) and not _is_leftover(path))
+    return any(fnmatchcase(path, pattern) for pattern in LEFTOVERS)
 
 
 class SparedFiles:
@@ -89,6 +107,8 @@ class SparedFiles:
         """Whether the run is known to check data, so that it pays to look before each kill of a host."""
         self.named = NamedFiles()
         """The files that the checks of the run name."""
+        self.installed_at = 0.0
+        """Files from before this time count as synced. `setup` comes later, because it may write data."""
         self._listings: dict[str, _Listing] = {}
         """For each container, its files before the latest kill of its host."""
 
@@ -126,8 +146,7 @@ class SparedFiles:
             return [Gap("dropped", what, "start the cluster again, and repeat the run")]
         if listing is None:
             return []
-        has_watched_data = any(loss.has_writes for loss in losses)
-        files = listing.files_with_data(self.named, has_watched_data=has_watched_data)
+        files = sorted(self._files_with_data(listing, latest or listing, name, faults))
         if not files:
             return []
         return [
@@ -138,6 +157,23 @@ class SparedFiles:
                 STUB_REMEDY if listing.is_of_stubs else REMEDY,
             )
         ]
+
+    def _files_with_data(
+        self, before: _Listing, after: _Listing, name: str, faults: list[Fault]
+    ) -> Iterator[str]:
+        has_watched_data = any(fault.losses[name].has_writes for fault in faults if name in fault.losses)
+        failed_at = max((fault.began for fault in faults if fault.began <= after.started), default=-math.inf)
+        for path in before.modified:
+            # A client that gets the folder of a socket does not read the lock beside it.
+            if _is_leftover(path) and not self.named.has_file(path):
+                continue
+            if (
+                self.named.has_file(path)
+                or self.named.has_folder_of(path)
+                or before.looks_like_data(path, has_watched_data=has_watched_data)
+                or _may_be_read_back(path, before, after, self.installed_at, failed_at)
+            ):
+                yield path
 
     def _power_failures_by_container(self) -> dict[str, list[Fault]]:
         failures: dict[str, list[Fault]] = {}
@@ -162,8 +198,9 @@ class SparedFiles:
             return None
         now = self._testbed.now()
         modified = {path: now - age_s for path, age_s in files.ages_s.items()}
+        unread = {path: now - age_s for path, age_s in files.unread_ages_s.items()}
         open_files = set()
         if modified and not files.is_of_stubs:
             processes = (await read_processes(self._docker, name)).processes
             open_files = {path for process in processes for path in process.written_files}
-        return _Listing(now - files.started_ago_s, modified, open_files, files.is_of_stubs)
+        return _Listing(now, now - files.started_ago_s, modified, unread, open_files, files.is_of_stubs)

@@ -39,6 +39,8 @@ class DeploymentResult:
     docker: DockerClient
     problem: str
     facts: FailureFacts = NO_FACTS
+    setup_began: float | None = None
+    """The time of the testbed at which the commands of `setup` began, if there are any."""
 
 
 def deployment_only_scenario(scenario: Scenario) -> Scenario:
@@ -61,10 +63,11 @@ async def deploy(
         installs = docker.watches_volumes and not has_data_folders(scenario)
         if installs and scenario.setup:
             testbed.write_back_data_folders()
+        setup_began = testbed.now() if scenario.setup else None
         await run_setup_commands(scenario, docker)
         await prepare_stores(scenario.traffic, testbed, docker)
         if installs and not scenario.setup:
             testbed.write_back_data_folders()
     except StepFailed as error:
         return DeploymentResult(docker, str(error), error.facts)
-    return DeploymentResult(docker, "")
+    return DeploymentResult(docker, "", setup_began=setup_began)

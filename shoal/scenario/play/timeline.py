@@ -111,6 +111,8 @@ class TimelinePlayer:
         run.docker.watches_volumes = self._testbed.world == "live" and watches_volumes(self._scenario)
         try:
             deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
+            if deployment.setup_began is not None:
+                run.lifecycle.spared_files.installed_at = deployment.setup_began - self._testbed.now()
             self._testbed.start_scenario_clock()
             if ScenarioWithChangedFaults.from_scenario(self._scenario).surveys:
                 return await result_of_survey(run, deployment)

@@ -27,7 +27,9 @@ def checks_data(scenario: model.Scenario) -> bool:
     methods = [request.method for request in fetches] + [request.method for request in scenario.traffic]
     bodies = [request.body for request in fetches] + [request.body for request in scenario.traffic]
     has_writes = bool(scenario.setup) or any(bodies) or not {*methods} <= {None, "GET", "HEAD"}
-    return bool(fetches) and has_writes
+    reads = [entry for entry in scenario.traffic if entry.kind == "fetch" and entry.body is None]
+    has_reads = bool(fetches) or any(entry.method in (None, "GET", "HEAD") for entry in reads)
+    return has_reads and has_writes
 
 
 def _may_kill_host(scenario: model.Scenario) -> bool:
