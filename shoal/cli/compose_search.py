@@ -89,14 +89,18 @@ class ProjectSurvey:
         self._result = replace(result.with_further_outcome(unchecked), has_failed_set_up=True)
         return writer.run_and_write(self)
 
-    @property
-    def gaps(self) -> list[Gap]:
-        """What the saved scenario leaves out, although the project calls for it."""
+    def gaps_of(self, run: Result) -> list[Gap]:
+        """Return in what a run of the saved scenario has been easier than the project calls for."""
         survey = self._result.survey if self._result else None
         gaps = list(survey.gaps if survey else ())
         if not self.has_data_folders:
             remedy = f'give access to {FUSE_DEVICE}, or use "{self._command("sim")}"'
             gaps.append(Gap("dropped", "no power failure was tested", remedy))
+        restarted = run.coverage.restarted if run.coverage else {}
+        for name, end in restarted.items():
+            what = f"{name} {end}, and would have stayed down if Shoal had not started it again"
+            remedy = "give it `restart: on-failure`, or play the saved scenario, which allows such restarts"
+            gaps.append(Gap("dropped", what, remedy))
         return gaps
 
     def run(self) -> None:

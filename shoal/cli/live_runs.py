@@ -11,7 +11,7 @@ import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
-from shoal.cli.scenario_results import scenario_report, with_gaps
+from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
 from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
@@ -20,7 +20,6 @@ from shoal.cluster.testbed.compose.runner import project_env_var_assignments
 from shoal.cluster.testbed.folder_copies import copy_data_folders
 from shoal.cluster.testbed.play import play
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.node.model.gaps import Gap
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
 from shoal.scenario.faults.chaos import depends_on_seed, generate_scenario_for_seed
@@ -53,8 +52,7 @@ class LiveScenarioRunner:
     allows_local: bool
     local_images: bool
     accepted_ids: Sequence[str] = ()
-    gaps: Sequence[Gap] = ()
-    """What the survey of a Compose project has left out of the scenario."""
+    gaps_of: GapsOfRun = no_gaps
     _assignments: Sequence[str] = ()
     _search: SeedSearch[Result] | None = None
     _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
@@ -141,7 +139,8 @@ class LiveScenarioRunner:
                 local_images=self.local_images,
             )
 
-        result = with_gaps(play_past_accepted_failures(play_once, self.scenario), self.gaps)
+        result = play_past_accepted_failures(play_once, self.scenario)
+        result = with_gaps(result, self.gaps_of(result))
         count(result)
         return result
 

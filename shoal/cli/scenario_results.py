@@ -28,6 +28,15 @@ NOT_RECORDED = ContainerOutput(
 )
 
 
+type GapsOfRun = Callable[[Result], Sequence[Gap]]
+"""Returns what the survey of a Compose project has left out of a run, or has changed for it."""
+
+
+def no_gaps(_: Result) -> Sequence[Gap]:
+    """Return the gaps of a scenario that the user has given."""
+    return ()
+
+
 def with_gaps(result: Result, gaps: Sequence[Gap]) -> Result:
     """Return a run's result with the gaps that the command has met before it."""
     if not gaps:
@@ -43,7 +52,8 @@ def scenario_report(
     search: SeedSearch[Result] | None,
 ) -> Report:
     """Return the report of a run. If a ``search`` has chosen the run, it includes the other failures."""
-    again = replay_command(result)
+    again = "" if search and search.gaps else replay_command(result)  # no single seed shows those
+    result = with_gaps(result, search.gaps if search else ())
 
     def as_json() -> dict[str, Any]:
         fields = result.as_json() | {"summary": operator_lines(result)}
@@ -65,12 +75,9 @@ def scenario_report(
     if result.world == "live" and search is None:  # its events have just been printed as they happened
         shown = replace(result, story=())
     *lines, last_line = summary(scenario, shown, "" if result.passed else again)
-    coverage = result.coverage
     if search is not None and search.run_count:  # its summary has just been printed
         opening = search.opening_lines() if not result.passed else operator_lines(result)
-        lines, coverage = [line for line in lines if line not in opening], search.coverage
-    if result.passed and coverage and (gap := coverage.describe_missing_failovers()):
-        last_line += f", but {gap}"
+        lines = [line for line in lines if line not in opening]
     other_failures = search.other_failures if search else []
     return Report(
         verdict=result.verdict,

@@ -2,7 +2,7 @@
 
 import dataclasses
 import shlex
-from collections.abc import Generator, Mapping, Sequence
+from collections.abc import Generator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
@@ -14,13 +14,12 @@ from msgspec.structs import replace
 
 from shoal.cli.output import print_next_step, print_table
 from shoal.cli.results import Report, ResultWriter
-from shoal.cli.scenario_results import scenario_report, with_gaps
+from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
 from shoal.judge.values import counted
-from shoal.node.model.gaps import Gap
 from shoal.pools.dask_pool import dask_executor
 from shoal.report import reconvergence
 from shoal.report.junit import junit
@@ -55,8 +54,7 @@ class SimulationRunner:
     request: SeedSearchRequest | None
     writer: ResultWriter
     options: Mapping[str, Any]
-    gaps: Sequence[Gap] = ()
-    """What the survey of a Compose project has left out of the scenario."""
+    gaps_of: GapsOfRun = no_gaps
     _search: SeedSearch[Result] | None = None
     _played: _PlayedFile | None = None
     """The run that the files show: after shrinking, that of the smallest scenario."""
@@ -112,7 +110,7 @@ class SimulationRunner:
         else:
             seed = self.request.seeds[0] if self.request else self.options["seed"]
             result = _unfinished_run(engine, scenario, seed)
-        result = with_gaps(replace(result, engine_reason=str(engine.choice)), self.gaps)
+        result = with_gaps(replace(result, engine_reason=str(engine.choice)), self.gaps_of(result))
         if is_interrupted:
             result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
         as_played = engine.scenario_for_seed(scenario, result.seed)
@@ -123,10 +121,9 @@ class SimulationRunner:
             return dataclasses.replace(
                 whole, summary=(), junit=report.junit, html=report.html, keep=report.keep
             )
-        if search and result.passed:  # the summary of the search has said all but the verdict
+        # The summary of the search has said all but the verdict.
+        if search and result.passed and not search.gaps:
             last_line = verdict_line(result.verdict, f"{result.title} ({counted(search.run_count, 'seed')})")
-            if search.coverage and (gap := search.coverage.describe_missing_failovers()):
-                last_line += f", but {gap}"
             return dataclasses.replace(report, summary=(), last_line=last_line)
         return report
 
@@ -146,7 +143,7 @@ class SimulationRunner:
     def _with_gaps(self, runs: Generator[Result]) -> Generator[Result]:
         with closing(runs):
             for run in runs:
-                yield with_gaps(run, self.gaps) if run.passed else run
+                yield with_gaps(run, self.gaps_of(run)) if run.passed else run
 
     def _shrink(self, result: Result) -> None:
         """Find the smallest scenario that fails in the same way, and save it as FILE.smaller.yaml."""

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
+from shoal.node.model.gaps import Gap
 from shoal.report.failures import AcceptanceTally
 from shoal.report.operator import operator_lines
 from shoal.report.seeds import VerdictTally
@@ -179,14 +180,21 @@ class SeedSearch[RunT: SeededRun]:
         elif self.groups:  # its report comes only after a replay, which the user may interrupt
             yield describe_failed_seed(self.runs.worst_run)
             yield f"  {again(self.runs.worst_run)}"
-        if not self.groups and self.coverage and (gap := self.coverage.describe_missing_failovers()):
-            yield f"{gap[0].upper()}{gap[1:]}."
+
+    @property
+    def gaps(self) -> list[Gap]:
+        """What keeps the search from passing, although all its seeds have passed."""
+        if self.coverage is None or self.is_interrupted or self.runs.counts["passed"] < self.run_count:
+            return []
+        return list(self.coverage.gaps_of_search())
 
     def opening_lines(self) -> list[str]:
         """Return the sentences for an operator, with which the summary of a store's search begins."""
         if not isinstance(worst := self.runs.worst_run, Result):
             return []
         if worst.passed and self.is_interrupted:  # the seeds that were cut short may have been failing
+            return []
+        if self.gaps:
             return []
         if worst.passed and self.coverage:
             return operator_lines(replace(worst, coverage=self.coverage))

@@ -130,14 +130,26 @@ def test_one_command_finds_the_loss_of_a_sentinel_set_up(shoal, engine, tmp_path
 
 
 @pytest.mark.long
-def test_a_store_without_a_failover_says_so_in_its_last_line(shoal):
+@pytest.mark.parametrize(("lasts", "code"), [({"for": ["1s", "2s"]}, 3), ({}, 0)], ids=["brief", "settle"])
+def test_a_store_without_a_failover_passes_only_after_a_long_absence_of_its_primary(shoal, lasts, code):
     services = {name: SENTINELS[name] for name in ("r1", "r2")}
-    chaos = {"containers": ["r1", "r2"], "without": ["kill", "restart"], "for": ["1s", "2s"], "until": "5s"}
-    done = shoal(
-        "play", "s.yaml", "--seeds", "1-1", services=services, traffic=sets_from("r1", "r2"), chaos=[chaos]
-    )
-    assert done.returncode == 0, done.stdout
-    assert done.stdout.splitlines()[-1].endswith("never changed, so no failover was tested")
+    chaos = {"containers": ["r1", "r2"], "without": ["kill", "restart"], "until": "5s", **lasts}
+    scenario = {"traffic": sets_from("r1", "r2"), "chaos": [chaos], "settle": "8s"}
+    done = shoal("play", "s.yaml", "--seeds", "1-1", services=services, **scenario)
+    assert done.returncode == code, done.stdout
+    assert ("never changed, so no failover was tested" in done.stdout) == bool(code)
+
+
+@pytest.mark.release
+def test_an_unknown_program_that_talks_with_several_members_gets_faults(shoal, fuse):
+    def asking(*ports):
+        script = "; ".join(f"redis-cli -h r{port - 7000} -p {port} ping" for port in ports)
+        return {"image": "redis", "command": ["sh", "-c", f"while :; do {script}; sleep 1; done"]}
+
+    services = {name: SENTINELS[name] for name in ("r1", "r2")}
+    services |= {"manager": asking(7001, 7002), "app": asking(7001)}
+    done = shoal("play", "compose.yaml", "--seed", "2", services=services)
+    assert "coordinators: [manager]" in done.stderr
 
 
 @pytest.mark.long
@@ -215,7 +227,7 @@ def test_a_project_without_a_store_is_sent_to_shoal_try(shoal, tmp_path):
 
 
 @pytest.mark.long
-def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal, fuse):
+def test_a_store_that_needs_restarts_passes_only_with_the_saved_scenario(shoal, fuse):
     # Its second start fails, as that of a server whose peer is not up yet.
     starts = f"echo >>/data/starts; [ $$(wc -l </data/starts) = 2 ] && exit 3; exec redis-server {DURABLE}"
     services = {
@@ -228,8 +240,11 @@ def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal,
         },
     }
     done = shoal("play", "compose.yaml", "--seeds", "2-2", services=services, volumes=["kept"])
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 3, done.stdout + done.stderr
     assert "restart_on_failure: [db]" in done.stderr
+    assert "give it `restart: on-failure`" in done.stdout
+    done = shoal("play", "compose.shoal.yaml", "--seeds", "2-2")
+    assert done.returncode == 0, done.stdout + done.stderr
     assert "Without a `restart:` policy, db would have stayed down: db exited with code 3" in done.stdout
 
 

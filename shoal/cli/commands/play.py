@@ -19,11 +19,11 @@ from shoal.cli.seeds import (
 )
 lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.live_runs import LiveScenarioRunner
+lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.terminal import StatusLine
 lazy from shoal.cluster.testbed.compose.runner import read_model
 lazy from shoal.cluster.testbed.play import play
 lazy from shoal.engines.python_warning import warn_in_command
-lazy from shoal.node.model.gaps import Gap
 lazy from shoal.scenario.files.compose_files import is_compose_project
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.scenario.results.result import Result
@@ -76,13 +76,13 @@ def command(
     if is_project:
         options = with_default_seeds(options)
     request = seed_search_from_options(options)
-    gaps: list[Gap] = []
+    gaps_of: GapsOfRun = no_gaps
     try:
         if is_project:
             survey = _survey_of(file, name or "", python, options)
             if isinstance(derived := survey.scenario_file_or_exit_code(writer), int):
                 return derived
-            file, gaps = derived, survey.gaps
+            file, gaps_of = derived, survey.gaps_of
         scenario = load(file, allow_local=options["allow_local"], read_model=read_model)
         scenario = with_accepted_ids(scenario, options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
@@ -98,7 +98,7 @@ def command(
             writer=writer,
             cluster=name or "",
             python=python.get("python", ""),
-            gaps=gaps,
+            gaps_of=gaps_of,
             accepted_ids=options["accept"],
             allows_local=options["allow_local"],
             local_images=not options["no_local_images"],

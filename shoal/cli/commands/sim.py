@@ -29,6 +29,7 @@ from shoal.cli.terminal import StatusLine, print_stderr_line
 from shoal.machine.architecture import why_no_guest_kernel
 lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.debug import run_to_debug_prompt
+lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
 lazy from shoal.engines.choice import create_engine
 lazy from shoal.engines.engine import Engine, EngineOptions
@@ -38,7 +39,6 @@ lazy from shoal.guest.choice import choose_engine, load_scenario_and_choose_engi
 lazy from shoal.guest.progress import Progress
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
-lazy from shoal.node.model.gaps import Gap
 lazy from shoal.scenario.files.compose_files import is_compose_project
 lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.results import guest_run
@@ -141,13 +141,13 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
         options = with_default_seeds(options)
     _check_options(options | {"report": writer.html, "junit": writer.junit})
     seed, request = options["seed"], seed_search_from_options(options)
-    gaps: list[Gap] = []
+    gaps_of: GapsOfRun = no_gaps
     try:
         if is_project:
             survey = _survey_of(file, options)
             if isinstance(derived := survey.scenario_file_or_exit_code(writer), int):
                 return derived
-            file, gaps = derived, survey.gaps
+            file, gaps_of = derived, survey.gaps_of
         scenario, engine = _load_scenario_and_engine(file, options)
         with closing(engine):
             if options["debug"] or options["stop_at"] is not None:
@@ -158,7 +158,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
                 return verdict.exit_code
             if request is not None and options["reconvergence"]:
                 return writer.run_and_write(ReconvergenceRunner(engine, scenario, request, writer, options))
-            return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options, gaps))
+            return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options, gaps_of))
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         return report_error(error)
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from shoal.scenario.faults.drawing import FaultGenerator
 from shoal.scenario.faults.recipe import CommonRecipeFaultGenerator
-from shoal.scenario.faults.recipe_network import NetworkFaultGenerator
+from shoal.scenario.faults.recipe_network import NetworkFaultGenerator, isolated_targets
 from shoal.scenario.faults.recipe_themes import recipe_for_seed
 from shoal.scenario.faults.varied_workloads import with_random_workload_options
 from shoal.scenario.schema import model
@@ -67,6 +67,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         until=until,
         undrawn=tuple(undrawn_disk_faults(scenario)),
         targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
+        isolated=frozenset(name for chaos in scenario.chaos for name in isolated_targets(chaos, scenario)),
         coordinators=frozenset(name for chaos in scenario.chaos for name in chaos.coordinators),
         replaced=frozenset(
             name

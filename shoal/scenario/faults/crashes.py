@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from shoal.node.chaos.durations import span
 from shoal.node.disk_faults.crash_points import CrashPointSpec
 from shoal.node.errors import Conflict, NodeError
+from shoal.node.model.gaps import Gap
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
@@ -50,6 +51,9 @@ class CrashInjector:
                 refused.why_not_tried = (
                     f"{step.container} gets no power failures or crash points, because {error}"
                 )
+                if step.optional:  # otherwise the step fails
+                    remedy = "give it a volume of its own, or add both kinds to the `without` of `chaos`"
+                    self.testbed.gaps().record(Gap("dropped", refused.why_not_tried, remedy))
             facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
             raise StepFailed(str(error), facts) from None
         armed = (

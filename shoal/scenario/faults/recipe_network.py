@@ -15,7 +15,7 @@ from shoal.scenario.faults.recipe import (
     may_hold_timeline,
 )
 from shoal.scenario.schema import model
-from shoal.scenario.schema.chaos_kinds import RecipeKind
+from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
 from shoal.scenario.schema.roles import BUSIEST, PRIMARY, is_role
@@ -73,6 +73,13 @@ CATCH_UP_S = 1.5
 """How long a member that has returned may repair its log before the next crash."""
 LINGER_S = (0.2, 3.0)
 """Bounds for how long a fault goes on after the failover."""
+
+
+def isolated_targets(chaos: ScenarioChaos, scenario: model.Scenario) -> tuple[str, ...]:
+    """Return the targets that some seeds of a `chaos` entry take away until the system has failed over."""
+    if chaos.uses_common_recipe and may_hold_timeline(scenario) and not {*ISOLATING} <= {*chaos.without}:
+        return chaos.nodes or chaos.containers
+    return ()
 
 
 class NetworkFaultGenerator(CommonRecipeFaultGenerator):

@@ -15,6 +15,7 @@ from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.play.run import Run
 from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.stores import StoreResult, peers_of_members
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ChaosKind
 from shoal.scenario.schema.fault_steps import PartitionStep
@@ -24,6 +25,8 @@ from shoal.scenario.worlds.testbed import Unsupported
 
 STRICT_DISK = "the strict disk"
 KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind.__value__) if kind != "auto"), STRICT_DISK)
+WAITED_SHARE = 0.9
+"""A fault that lasts this share of `settle` has given the store all the time for a failover."""
 INJECTION_S = 0.05
 """A write this soon after the start of a fault does not count, because the fault may not yet be in force."""
 
@@ -41,6 +44,7 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
     seen, may_lack_points = await _seen_points(run)
     went_on = list(_progress_without_members(run, result, effective, variant.targets))
     kinds, under_load = _kinds_of_faults(drawn), _faults_under_load(result, effective, variant.coordinators)
+    stores = _stores_to_fail_over(run, result, variant)
     return Coverage(
         drawn_kinds=kinds,
         never_drawn=tuple(kind for kind in KINDS if kind not in kinds),
@@ -56,9 +60,10 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
         untried=(
             *variant.undrawn,
             *dict.fromkeys(fault.why_not_tried for fault in drawn if fault.why_not_tried),
-            *await _unlisted_coordinators(run, result, variant),
         ),
         failovers=_failovers_under_load(result),
+        awaits_failover={store.name: _may_fail_over(store, run, effective, variant) for store in stores},
+        unlisted_peers=await _unlisted_peers(stores, run, variant),
         crashes=under_load["kill"],
         power_failures=under_load["power-failure"],
         replacements=under_load["replace"],
@@ -105,30 +110,48 @@ def _failovers_under_load(result: Result) -> dict[str, int]:
     return counts
 
 
-async def _unlisted_coordinators(run: Run, result: Result, variant: ScenarioWithChangedFaults) -> list[str]:
-    """Return a sentence on the containers that deal with a replicated store, and get no faults."""
-    stores = [
-        workload.store for workload in result.workloads if workload.store and workload.store.has_primary
-    ]
-    if not (stores and variant.uses_common_recipe):
-        return []
-    facts, members = await run.automatic.read_facts(), {name for store in stores for name in store.members}
+def _stores_to_fail_over(run: Run, result: Result, variant: ScenarioWithChangedFaults) -> list[StoreResult]:
+    """Return the replicated stores whose members the common recipe takes away to force a failover."""
+    containers = run.docker.containers
+    isolated = {name for name, placed in containers.items() if {name, placed.node} & variant.isolated}
+    stores = (workload.store for workload in result.workloads)
+    return [store for store in stores if store and store.has_primary and isolated.intersection(store.members)]
+
+
+def _may_fail_over(
+    store: StoreResult, run: Run, faults: Sequence[Fault], variant: ScenarioWithChangedFaults
+) -> bool:
+    """Return False if a fault has shown that nothing promotes a replica of this store."""
+    proxies = {traffic.to for traffic in variant.traffic}
+    others = variant.may_crash if isinstance(variant.may_crash, tuple) else ()
+    if store.failovers or variant.coordinators - proxies - {*others}:
+        return True
+    for fault in faults:
+        lasted_s = (fault.ended or fault.began) - fault.began
+        away = run.faults.containers_taken_away(fault).intersection(store.members)
+        if lasted_s >= WAITED_SHARE * variant.settle_s and run.traffic.stores.has_primary_among(away):
+            return False
+    return True
+
+
+async def _unlisted_peers(
+    stores: Sequence[StoreResult], run: Run, variant: ScenarioWithChangedFaults
+) -> tuple[str, ...]:
+    """Return the containers that may decide a failover of these stores, and get no faults."""
+    if not stores:
+        return ()
+    facts, listed = await run.automatic.read_facts(), variant.targets | variant.coordinators
+    calls = [(contact.caller, contact.callee) for contact in facts.contacts if not contact.is_sharing_only]
     clients = {name for traffic in variant.traffic for name in traffic.source_containers}
-    ends = ({contact.caller, contact.callee} for contact in facts.contacts if not contact.is_sharing_only)
-    peers = {name for pair in ends if pair & members for name in pair} - members - clients
-    listed = variant.targets | variant.coordinators
-    programs = (facts.programs[name] for name in sorted(peers - listed))
-    unlisted = [
+    peers = {name for store in stores for name in peers_of_members(store.members, calls)}
+    programs = (facts.programs[name] for name in sorted(peers - clients - listed))
+    return tuple(
         program.name
         for program in programs
         if program.is_running
         and program.nodes.isdisjoint(listed)
         and not program.is_listed_in(variant.may_crash)
-    ]
-    if not unlisted:
-        return []
-    advice = "if they take part in a failover, list them in the `coordinators` of `chaos`"
-    return [f"faults of the other containers that talk with the members ({', '.join(unlisted)}): {advice}"]
+    )
 
 
 async def _seen_points(run: Run) -> tuple[list[str], bool]:

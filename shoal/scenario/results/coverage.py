@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import msgspec
 
 from shoal.judge.values import counted
+from shoal.node.model.gaps import Gap
 from shoal.scenario.results.stores import join_names
 
 POINTS_MAX = 10_000
@@ -33,6 +34,11 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """Sentences on the faults that a `data` key or the store calls for, and that could not happen."""
     failovers: dict[str, int] = {}
     """For each replicated store: how often its primary changed, and the new primary then confirmed writes."""
+    awaits_failover: dict[str, bool] = {}
+    """For each of them that `chaos` should make fail over: whether it may still do so. It is false once the
+    primary has stayed away for all of `settle`, and the store has no coordinator."""
+    unlisted_peers: tuple[str, ...] = ()
+    """The containers that talk with several members of such a store, and get no faults."""
     crashes: int = 0
     """How many kills came after a newly confirmed write. The next three count likewise."""
     power_failures: int = 0
@@ -60,6 +66,11 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
                 store: self.failovers.get(store, 0) + other.failovers.get(store, 0)
                 for store in self.failovers | other.failovers
             },
+            awaits_failover={
+                store: self.awaits_failover.get(store, True) and other.awaits_failover.get(store, True)
+                for store in self.awaits_failover | other.awaits_failover
+            },
+            unlisted_peers=_union(self.unlisted_peers, other.unlisted_peers),
             crashes=self.crashes + other.crashes,
             power_failures=self.power_failures + other.power_failures,
             replacements=self.replacements + other.replacements,
@@ -79,12 +90,19 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             parts.append(f"{counted(self.coordinator_faults, 'fault')} of coordinators")
         return join_names(parts)
 
-    def describe_missing_failovers(self) -> str:
-        """Say which replicated stores have never failed over; "" if all have."""
-        stores = [store for store, count in self.failovers.items() if not count]
-        return (
-            f"the primary of {join_names(stores)} never changed, so no failover was tested" if stores else ""
-        )
+    def gaps_of_search(self) -> Iterator[Gap]:
+        """Yield what a whole search must have tested. A single seed has only some of the faults."""
+        for store, is_awaited in self.awaits_failover.items():
+            if is_awaited and not self.failovers.get(store):
+                what = f"the primary of {store} never changed, so no failover was tested"
+                remedy = (
+                    "play at least ten seeds, with `settle` above the time of a failover, and without `for`. "
+                    "If it still does not change, look at the logs of what should promote a replica"
+                )
+                yield Gap("dropped", what, remedy)
+        if self.unlisted_peers:
+            what = f"no fault hit {join_names(self.unlisted_peers)}, which may take part in a failover"
+            yield Gap("dropped", what, "add each to the `coordinators` of `chaos`, or else to `may_crash`")
 
     def untried_lines(self) -> list[str]:
         """Return the lines with which a summary begins if a declared fault could not happen."""

@@ -1,6 +1,6 @@
 """Defines what a run has learned about the servers behind a ready client."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Literal
 
 import msgspec
@@ -76,6 +76,16 @@ class StoreResult(msgspec.Struct, frozen=True, kw_only=True):
                 containers.setdefault((place.folder, place.storage), []).append(place.container)
         for (folder, storage), names in containers.items():
             yield f"the data of {join_names(names)} lie in {folder}, {_NOT_KEPT[storage]}"
+
+
+def peers_of_members(members: Collection[str], calls: Iterable[tuple[str, str]]) -> set[str]:
+    """Return the other containers that talk with several members, as whatever decides a failover must."""
+    partners: dict[str, set[str]] = {}
+    for caller, callee in calls:
+        for name, partner in ((caller, callee), (callee, caller)):
+            if partner in members and name not in members:
+                partners.setdefault(name, set()).add(partner)
+    return {name for name, reached in partners.items() if len(reached) > 1}
 
 
 def join_names(names: Sequence[str]) -> str:

@@ -15,6 +15,8 @@ class FoundStore(msgspec.Struct, frozen=True, kw_only=True):
     """The servers that take all requests of a sharded MongoDB."""
     coordinators: tuple[str, ...] = ()
     """The containers without data that take part in a failover, with the routers and proxies."""
+    peers: tuple[str, ...] = ()
+    """The unknown programs that talk with several members. They may take part in a failover too."""
     has_unkept_data: bool = False
     """Whether a member keeps data that a new container would not have."""
     proxies: dict[str, int] = {}
@@ -35,7 +37,5 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     """The containers that belong to no store."""
     never_restarted: tuple[str, ...] = ()
     """The Compose services of the stores that have no restart policy."""
-    untested: tuple[str, ...] = ()
-    """Sentences on the servers and proxies that no ready client can use."""
     gaps: tuple[Gap, ...] = ()
     """What a search of the stores would leave out, so that it cannot pass."""

@@ -48,6 +48,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """The `until` of each random step, by the step's id. It is infinite for the common recipe."""
     targets: frozenset[str] = frozenset()
     """The nodes and containers that `chaos` names."""
+    isolated: frozenset[str] = frozenset()
+    """Those of them that the common recipe keeps away, in some seeds, until another member takes over."""
     coordinators: frozenset[str] = frozenset()
     replaced: frozenset[str] = frozenset()
     """The containers that `chaos` may replace, so that their data must outlast them."""

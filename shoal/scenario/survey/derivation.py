@@ -34,7 +34,9 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
     again: otherwise a search would end at the first one that starts before its peers, and find no lost write.
     """
     stores = survey.stores
-    coordinators = tuple(dict.fromkeys(name for store in stores for name in store.coordinators))
+    coordinators = tuple(
+        dict.fromkeys(name for store in stores for name in (*store.coordinators, *store.peers))
+    )
     needs_calm = any(
         store.coordinators or (store.system == "redis" and store.members[1:]) for store in stores
     )
@@ -95,6 +97,6 @@ def describe_survey(survey: Survey) -> Iterator[str]:
         if store.proxies:
             line += f", behind {join_names([f'{name}:{port}' for name, port in store.proxies.items()])}"
         yield f"{line}."
-    yield from (f"Not tested: {reason}." for reason in survey.untested)
+    yield from (f"Not tested: {gap.what}." for gap in survey.gaps)
     if survey.stores and survey.others:
         yield f"Not judged, because they are no stores that Shoal knows: {', '.join(survey.others)}."

@@ -1,7 +1,7 @@
 """Tries each store of a project with its ready client, and finds its proxies and its data folders."""
 
 import json
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import Any
 
@@ -14,7 +14,7 @@ from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
 from shoal.scenario.ready.programs import SERVER_PROGRAMS, data_places
-from shoal.scenario.results.stores import DataPlace, join_names
+from shoal.scenario.results.stores import DataPlace, join_names, peers_of_members
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.survey.servers import POLL_S, ServerFinder
@@ -30,6 +30,7 @@ FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electio
 """The settings that say when a primary counts as dead, with their units in seconds."""
 SYSTEM_FOLDERS = ("/", "/etc", "/home", "/opt", "/run", "/usr", "/usr/local", "/var", "/var/lib")
 """These hold too much else to become a data folder."""
+REST = "play the saved scenario to judge only the rest"
 _ADDED = 1
 
 
@@ -47,12 +48,9 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
     stores = [await inspector.with_proxies(store, stores) for store in stores]
     placed = {name for store in stores for name in (*store.members, *store.coordinators)}
     others = tuple(name for name in finder.names if name not in placed)
-    untested = [*inspector.untested, *(_why_untested(name, finder) for name in others)]
-    unreached = [
-        Gap("dropped", _why_untested(name, finder), "play the saved scenario to judge only the other stores")
-        for name in others
-        if name not in finder.servers and finder.expected.get(name)
-    ]
+    running = {name for name in others if finder.containers[name].processes}
+    stores = [replace(store, peers=_peers_of(store, running, finder)) for store in stores]
+    gaps = [*inspector.gaps, *(gap for name in others for gap in _gaps_of_other(name, finder))]
     never_restarted = {
         docker.containers[name].service for name in sorted(placed) if await _is_never_restarted(name, docker)
     }
@@ -60,8 +58,7 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
         stores=tuple(stores),
         others=others,
         never_restarted=tuple(sorted(never_restarted)),
-        untested=tuple(dict.fromkeys(filter(None, untested))),
-        gaps=(*inspector.gaps, *unreached),
+        gaps=tuple(dict.fromkeys(gaps)),
     )
 
 
@@ -75,20 +72,22 @@ async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
     return inspected is not None and inspected["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
 
 
-def _why_untested(name: str, finder: ServerFinder) -> str:
-    """Say why a container that looks like a server belongs to no store; "" for any other container."""
-    if (answer := finder.servers.get(name)) is None:
-        system = finder.expected.get(name)
-        return f"{name} runs {system}, which does not answer without TLS, or not at all" if system else ""
-    if answer.part == "no store":
-        return f"{name} runs NATS without JetStream, so it stores nothing"
-    return f"{name} answers as {answer.system}, but belongs to none of the stores"
+def _peers_of(store: FoundStore, candidates: set[str], finder: ServerFinder) -> tuple[str, ...]:
+    return tuple(sorted(candidates & peers_of_members(store.members, finder.calls)))
+
+
+def _gaps_of_other(name: str, finder: ServerFinder) -> Iterator[Gap]:
+    """Yield a gap if a container looks like a server, but belongs to no store."""
+    answer, system = finder.servers.get(name), finder.expected.get(name)
+    if answer is None and system:
+        yield Gap("dropped", f"{name} runs {system}, which does not answer without TLS, or not at all", REST)
+    elif answer is not None and answer.part != "no store":
+        yield Gap("dropped", f"{name} answers as {answer.system}, but belongs to none of the stores", REST)
 
 
 class _StoreInspector:
     def __init__(self, finder: ServerFinder, testbed: Testbed, docker: DockerClient) -> None:
         self._finder, self._testbed, self._docker = finder, testbed, docker
-        self.untested: list[str] = []
         self.gaps: list[Gap] = []
 
     async def inspect(self, found: FoundStore) -> FoundStore:
@@ -111,8 +110,7 @@ class _StoreInspector:
             elif folders or not places:
                 unknown.append(name)
         if unknown:
-            self.untested.append(f"power failures of {join_names(unknown)}, because no data folder was found")
-            what = f"no power failure of {join_names(unknown)} was tested"
+            what = f"no power failure of {join_names(unknown)} is tested, because no data folder was found"
             self.gaps.append(Gap("dropped", what, "add its `data` to the saved scenario, and play that"))
         storages = {place.storage for member in store.members.values() for place in member.places}
         return replace(
@@ -180,7 +178,7 @@ class _StoreInspector:
             try:
                 store = await prepare_store(spec, self._testbed, self._docker, found.members, PROXY_S)
             except StepFailed as error:
-                self.untested.append(f"no client writes through {name}, because {error}")
+                self.gaps.append(Gap("dropped", f"no client writes through {name}, because {error}", REST))
                 found = replace(found, coordinators=(*found.coordinators, name))
                 continue
             if store.members:

@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from shoal.cli.scenario_results import scenario_report
 from shoal.judge.verdict import Finding, Harm, Verdict
 from shoal.report.operator import operator_lines
 from shoal.report.remedies import remedies_for
@@ -12,6 +13,7 @@ from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.stores import Failover, StoreResult
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
+from shoal.scenario.schema.model import Scenario
 from shoal.search.seeds import SearchOptions, SeedSearch
 
 REDIS = {"appendonly": "no", "min-replicas-to-write": "0"}
@@ -145,21 +147,44 @@ def test_a_setting_is_named_only_if_it_is_unsafe_for_what_has_happened(
     assert not remedies_for(store_of(system, unsafe | repair), {occasion}, {"r1"})
 
 
-def summary_of(*results):
+def search_of(*results):
     search = SeedSearch(len(results), SearchOptions(keeps_going=True))
     list(search.yield_runs_until_limit(result for result in results))
-    return list(search.summary_lines(lambda _: "again"))
+    return search
 
 
-@pytest.mark.parametrize("failovers", [0, 2])
-def test_a_passed_search_begins_with_what_it_covered_and_ends_with_a_missing_failover(failovers):
-    coverage = Coverage(failovers={"redis (r1, r2)": 0}, crashes=2, power_failures=1, confirmed=250)
-    later = replace(coverage, failovers={"redis (r1, r2)": failovers})
-    first, *_, last = summary_of(
-        run_with(store_of(), coverage=coverage), run_with(store_of(), coverage=later)
-    )
+def summary_of(*results):
+    return list(search_of(*results).summary_lines(lambda _: "again"))
+
+
+STORE = "redis (r1, r2)"
+NO_FAILOVER = Coverage(
+    failovers={STORE: 0}, awaits_failover={STORE: True}, crashes=2, power_failures=1, confirmed=250
+)
+
+
+@pytest.mark.parametrize(
+    ("later", "failovers"), [({"failovers": {STORE: 2}}, 2), ({"awaits_failover": {STORE: False}}, 0)]
+)
+def test_a_passed_search_begins_with_what_it_covered(later, failovers):
+    runs = (run_with(store_of(), coverage=each) for each in (NO_FAILOVER, replace(NO_FAILOVER, **later)))
+    first, *_ = summary_of(*runs)
     assert f"{failovers} failovers, 4 crashes and 2 power failures, with 500 confirmed writes" in first
-    assert ("redis (r1, r2) never changed" in last) == (failovers == 0)
+
+
+@pytest.mark.parametrize(
+    ("coverage", "reason"),
+    [
+        (NO_FAILOVER, f"the primary of {STORE} never changed"),
+        (replace(NO_FAILOVER, failovers={STORE: 1}, unlisted_peers=("watcher",)), "no fault hit watcher"),
+    ],
+)
+def test_a_search_that_has_left_a_part_of_the_failover_untested_is_undecided(coverage, reason):
+    run = run_with(store_of(), coverage=coverage)
+    report = scenario_report(Scenario(title="t"), run, lambda _: "again", None, search_of(run))
+    assert report.verdict.word == report.json()["verdict"] == "undecided"
+    assert reason in "\n".join(report.summary)
+    assert "No check" not in "\n".join([*summary_of(run), *report.summary])
 
 
 def test_a_failed_set_up_ends_a_search_that_would_keep_going():

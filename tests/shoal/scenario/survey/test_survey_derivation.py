@@ -4,8 +4,10 @@ import random
 
 import pytest
 
+from shoal.node.model.gaps import Gap
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_short_yaml
+from shoal.scenario.results.stores import peers_of_members
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.survey.derivation import derive_scenario, describe_survey
 from shoal.scenario.survey.grouping import group_servers
@@ -73,6 +75,13 @@ def test_the_derived_scenario_is_a_valid_file_with_all_that_was_found():
     assert parse(text).chaos[0].coordinators == ("etcd", "lb")
 
 
+def test_a_program_that_talks_with_several_members_gets_the_faults_of_a_coordinator():
+    calls = [("manager", "a"), ("b", "manager"), ("app", "a"), ("a", "b"), ("b", "a")]
+    store = FoundStore(system="mysql", members=("a", "b"), peers=(*peers_of_members(("a", "b"), calls),))
+    scenario = derive_scenario(Survey(stores=(store,), others=("app", "manager")), "compose.yaml")
+    assert scenario.chaos[0].coordinators == ("manager",)
+
+
 def test_mongodb_is_asked_for_what_its_own_settings_give():
     sharded = FoundStore(system="mongodb", members=("a", "b"), routers=("mongos",), coordinators=("mongos",))
     (workload,) = derive_scenario(Survey(stores=(sharded,)), "compose.yaml").traffic
@@ -81,10 +90,12 @@ def test_mongodb_is_asked_for_what_its_own_settings_give():
 
 def test_the_user_learns_what_was_found_and_what_was_left_out():
     assert [
-        *describe_survey(Survey(stores=(PATRONI,), others=("app",), untested=("bus stores nothing",)))
+        *describe_survey(
+            Survey(stores=(PATRONI,), others=("app",), gaps=(Gap("dropped", "bus demands TLS"),))
+        )
     ] == [
         "Found postgres in pg1 and pg2, with etcd as its coordinator, behind lb:5000.",
-        "Not tested: bus stores nothing.",
+        "Not tested: bus demands TLS.",
         "Not judged, because they are no stores that Shoal knows: app.",
     ]
 
