@@ -69,6 +69,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
         isolated=frozenset(name for chaos in scenario.chaos for name in isolated_targets(chaos, scenario)),
         coordinators=frozenset(name for chaos in scenario.chaos for name in chaos.coordinators),
+        named_kinds=frozenset(kind for chaos in scenario.chaos for kind in chaos.named_kinds),
         replaced=frozenset(
             name
             for chaos in scenario.chaos

@@ -45,10 +45,13 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
     went_on = list(_progress_without_members(run, result, effective, variant.targets))
     kinds, under_load = _kinds_of_faults(drawn), _faults_under_load(result, effective, variant.coordinators)
     stores = _stores_to_fail_over(run, result, variant)
+    matched = {effect.step for effect in result.faults if effect.matched}
+    touching_kinds = _kinds_of_faults([fault for fault in drawn if fault.number in matched])
     return Coverage(
         drawn_kinds=kinds,
         never_drawn=tuple(kind for kind in KINDS if kind not in kinds),
         effective_kinds=_kinds_of_faults(effective),
+        named_kinds={kind: kind in touching_kinds for kind in kinds if kind in variant.named_kinds},
         seen_points=tuple(dict.fromkeys((*seen, *hit))),
         hit_points=hit,
         may_lack_points=may_lack_points,

@@ -21,6 +21,8 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """The other kinds that `chaos` has."""
     effective_kinds: tuple[str, ...] = ()
     """The kinds of the faults that touched something."""
+    named_kinds: dict[str, bool] = {}
+    """For each drawn kind that the user has named: whether it has touched something."""
     seen_points: tuple[str, ...] = ()
     hit_points: tuple[str, ...] = ()
     may_lack_points: bool = False
@@ -55,6 +57,10 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             drawn_kinds=_union(self.drawn_kinds, other.drawn_kinds),
             never_drawn=tuple(kind for kind in self.never_drawn if kind in other.never_drawn),
             effective_kinds=_union(self.effective_kinds, other.effective_kinds),
+            named_kinds={
+                kind: self.named_kinds.get(kind, False) or other.named_kinds.get(kind, False)
+                for kind in self.named_kinds | other.named_kinds
+            },
             seen_points=seen[:POINTS_MAX],
             hit_points=tuple(point for point in seen[:POINTS_MAX] if point in hit),
             may_lack_points=self.may_lack_points or other.may_lack_points or len(seen) > POINTS_MAX,
@@ -92,6 +98,10 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
 
     def gaps_of_search(self) -> Iterator[Gap]:
         """Yield what a whole search must have tested. A single seed has only some of the faults."""
+        for kind, has_touched in self.named_kinds.items():
+            if not has_touched:
+                what = f"no random fault of the kind {kind} touched anything"
+                yield Gap("dropped", what, "play one seed to see why, and correct the fault or leave it out")
         for store, is_awaited in self.awaits_failover.items():
             if is_awaited and not self.failovers.get(store):
                 what = f"the primary of {store} never changed, so no failover was tested"

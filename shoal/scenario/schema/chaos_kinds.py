@@ -75,6 +75,12 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
         return "auto" in self.kinds
 
     @property
+    def named_kinds(self) -> set[str]:
+        """The kinds of fault that this entry asks for, beyond those that the common recipe chooses."""
+        kinds: set[str] = {*self.kinds, *self.also} - {"auto"}
+        return kinds | {"command"} if self.command else kinds
+
+    @property
     def lasts_s(self) -> tuple[float, float]:
         """The bounds of a fault's duration in seconds: `for`, or its default."""
         return self.lasts or LASTS_S

@@ -51,6 +51,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     isolated: frozenset[str] = frozenset()
     """Those of them that the common recipe keeps away, in some seeds, until another member takes over."""
     coordinators: frozenset[str] = frozenset()
+    named_kinds: frozenset[str] = frozenset()
+    """The kinds of random fault that the user has asked for by name."""
     replaced: frozenset[str] = frozenset()
     """The containers that `chaos` may replace, so that their data must outlast them."""
     choices: tuple[str, ...] = ()

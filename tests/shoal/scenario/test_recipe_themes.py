@@ -151,6 +151,19 @@ def test_a_search_that_passes_says_what_it_covered():
     assert "Fault kinds never injected: one-way, kill," in text
 
 
+@pytest.mark.parametrize(("command", "idle"), [("true", 0), ("false", 1)])
+def test_a_search_cannot_pass_if_a_named_kind_of_fault_never_acts(command, idle):
+    timing = "every: [1s, 1s], for: [100ms, 100ms], until: 3s"
+    entries = f"{{containers: [n3], do: [pause], {timing}}}, "
+    entries += f"{{containers: [n3], do: [command], command: ['{command}'], {timing}}}"
+    scenario, search = parse(f"{THREE}chaos: [{entries}]"), SeedSearch(1, SearchOptions())
+    (result,) = search.yield_runs_until_limit(play(scenario, seed).result for seed in [1])
+    assert result.passed
+    assert [gap.what for gap in search.gaps] == [
+        "no random fault of the kind command touched anything"
+    ] * idle
+
+
 def test_the_crash_points_of_runs_add_up():
     total = Coverage(seen_points=("a", "b"), hit_points=("a",))
     total += Coverage(seen_points=("a", "c"), hit_points=("a", "c"))
