@@ -21,3 +21,8 @@ def one_in(step: int, cases: Iterable[object]) -> list[object]:
         else case
         for number, case in enumerate(cases)
     ]
+
+
+def for_releases(cases: Iterable[object]) -> list[object]:
+    """Return cases for parametrize that only `make test-release` runs, such as further seeds."""
+    return [pytest.param(case, marks=pytest.mark.release) for case in cases]

@@ -10,7 +10,7 @@ from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.simulator.play import play
-from tests.support.choice import sampled
+from tests.support.choice import for_releases, sampled
 from tests.verdicts.as_script import options_of, perform
 from tests.verdicts.outcomes import assert_every_subject_has_an_outcome
 
@@ -280,9 +280,26 @@ def test_a_script(name):
     assert (found, said in sentence) == (word, True), sentence
 
 
+LIVE = (
+    "a panic",
+    "a signal during a fault",
+    "a job with a result",
+    "an exit by design",
+    "its dependency is stopped",
+    "a crash loop",
+    "a server gives up with 0",
+    "a host is lost",
+    "its host is restarted",
+    "a page is gone",
+    "writes stay broken",
+    "a number falls",
+)
+"""A case for each kind of fact that a live host reports. The rules that judge them are the simulator's."""
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("crun")
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", [*LIVE, *for_releases(name for name in CASES if name not in LIVE)])
 def test_a_live_cluster(name, tmp_path, monkeypatch):
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
     text, word, _ = CASES[name]

@@ -8,13 +8,13 @@ from shoal.engines.simulator import SimulatorEngine
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
 from shoal.simulator.play import play
-from tests.support.choice import one_in, sampled
+from tests.support.choice import for_releases, one_in
 from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", sampled(range(5), "0"))
+@pytest.mark.parametrize("seed", [0, *for_releases(range(1, 5))])
 @pytest.mark.parametrize("behaviour", one_in(2, WITH_CAUSE + WITHOUT_CAUSE))
 def test_runs_with_fewer_faults_name_the_planted_fault_and_no_other(behaviour, seed):
     assert PlantedStore(behaviour, seed).named_by_runs() == ("right" if behaviour in WITH_CAUSE else "none")

@@ -7,6 +7,7 @@ import pytest
 
 from shoal.cluster.testbed.play import play
 from shoal.scenario.observers.leaders import describe_split_brain
+from tests.support.choice import for_releases
 from tests.tools.known_truth.cases import Case, drawn
 from tests.tools.known_truth.explore import checked
 
@@ -18,7 +19,7 @@ S = "shoal.scenario."
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [*range(1, 31), 635, 4950, 7885])
+@pytest.mark.parametrize("seed", [*range(1, 11), 635, 4950, 7885, *for_releases(range(11, 31))])
 def test_a_generated_run_has_a_true_verdict(seed):
     assert (checked_case := checked(drawn(seed))).wrong == "", checked_case
 

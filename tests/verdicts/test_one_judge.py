@@ -15,7 +15,7 @@ from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import LAST_READ, Options
 from shoal.node.programs.applets import PROGRAMS
 from shoal.scenario.models.table import MODELS
-from tests.support.choice import sampled
+from tests.support.choice import for_releases, sampled
 from tests.verdicts.as_script import perform
 from tests.verdicts.replicated_store import (
     OF_ALL,
@@ -134,12 +134,13 @@ def as_transaction(operation):
     return replace(operation, function="txn", key="", argument=(asked,), result=(done,))
 
 
-@pytest.mark.parametrize("seed", sampled(range(2), "0"))
+@pytest.mark.parametrize("seed", [0, *for_releases([1])])
 @pytest.mark.parametrize("case", sampled(CASES, *USUAL, "total-queue: forgets", "set: gets only its own"))
 def test_every_front_end_has_the_true_verdict(case, seed, tmp_path):
     model, behaviour = case.split(": ")
     truth = TRUTH[behaviour]
-    has_script = seed > 0 or model == "set"  # scripts and scenarios share the code of each model
+    # Scripts and scenarios share the code of each model.
+    has_script = seed > 0 or model == "set" or behaviour in ("right", "forgets")
     words, result, exported = with_final_reads((model, behaviour, seed), tmp_path, has_script=has_script)
     assert words == {name: {truth} for name in words}, result["headline"]
     (workload,) = result["workloads"]

@@ -70,7 +70,7 @@ def nearly_right(draw, model, requests):
     return found
 
 
-@pytest.mark.parametrize("examples", [30, pytest.param(300, marks=pytest.mark.long)])
+@pytest.mark.parametrize("examples", [30, pytest.param(300, marks=pytest.mark.release)])
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_checker_agrees_with_the_general_search(kind, examples):
     model, requests, is_complete = KINDS[kind]

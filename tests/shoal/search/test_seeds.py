@@ -120,7 +120,7 @@ def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, c
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "engine", ["sim", "maelstrom", pytest.param("play", marks=[pytest.mark.long, pytest.mark.alone])]
+    "engine", ["sim", "maelstrom", pytest.param("play", marks=[pytest.mark.long, pytest.mark.ignores_load])]
 )
 def test_each_command_goes_on_after_a_failure(engine, tmp_path, jails):
     words = (*ECHO, "shout") if engine == "maelstrom" else (engine, WAYS["assertion"].file(tmp_path))

@@ -9,11 +9,11 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.scenario.incidents.incident import Incident, incident, names
 from shoal.simulator.play import play
-from tests.support.choice import one_in, sampled
+from tests.support.choice import for_releases, one_in
 
 
 @pytest.mark.parametrize("name", one_in(3, names()))
-@pytest.mark.parametrize("seed", sampled(range(2), "0"))
+@pytest.mark.parametrize("seed", [0, *for_releases([1])])
 def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> None:
     found = incident(name)
     result = play(found.faulty, seed).result
@@ -22,7 +22,7 @@ def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> 
 
 
 @pytest.mark.parametrize("name", one_in(3, names()))
-@pytest.mark.parametrize("seed", sampled(range(2), "0"))
+@pytest.mark.parametrize("seed", [0, *for_releases([1])])
 def test_fixed_it_passes(name: str, seed: int) -> None:
     found = incident(name)
     result = play(found.fixed, seed).result

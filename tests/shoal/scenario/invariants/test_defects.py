@@ -4,7 +4,7 @@ import pytest
 
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.simulator.play import play
-from tests.support.choice import one_in
+from tests.support.choice import for_releases, one_in
 from tests.tools.defects.defects import DEFECTS, Defect
 from tests.tools.defects.explore import NAMES, alone, explore, once, ordinary, scenario, showing
 
@@ -42,12 +42,12 @@ def test_every_other_planted_defect_is_found(name: str) -> None:
     assert found.by, f"{name} was not found in {defect.seeds} seeds of {defect.scenario}"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_in_ordinary_use_a_race_shows_only_in_some_seeds() -> None:
     assert 0 < len(showing(ordinary(DEFECTS["network-without-compare"]), range(1, 13))) < 12
 
 
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", [0, *for_releases([1])])
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.long
 def test_without_a_defect_nothing_is_found(name: str, seed: int) -> None:
