@@ -152,6 +152,12 @@ def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(proj
 
 
 @pytest.mark.long
+def test_an_exec_alone_gives_the_project_its_name(project):
+    script = f"docker compose -p ci exec -T web {TEST} ci-web-1:8000"
+    assert ("web", "store") in links(project.try_script(script))
+
+
+@pytest.mark.long
 def test_a_script_can_use_the_container_names_of_compose_1(project, monkeypatch):
     monkeypatch.setenv("COMPOSE_COMPATIBILITY", "true")
     script = f"docker compose up -d\ndocker exec notes_web_1 {TEST} localhost:8000"

@@ -21,6 +21,7 @@ from shoal.node.errors import Conflict, NotFound
 from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.changes import ProjectChanger
+from shoal.trial.engine.clients import read_client
 from shoal.trial.engine.creation import ContainerCreator, environment_of_tests
 from shoal.trial.engine.events import EventRoutes
 from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, is_of_shoal, new_id
@@ -206,7 +207,7 @@ class ContainerRoutes:
     async def create_exec(self, request: Request, term: str) -> Answer:
         """Create an exec. It belongs to the tests, unless it is detached and so may be a server."""
         state, body = self._state, request.json_body()
-        if state.run.handles.find(term):
+        if state.run.handles.find(term) and read_client(request.client_pid).verb == "exec":
             state.settings.declarations.adopt_name(state.project_name)
         await state.require_right_project()
         handle, host, request = await self._locate(request, term)

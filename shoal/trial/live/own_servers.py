@@ -83,7 +83,7 @@ def require_guard() -> None:
     if done.returncode:
         reason = last_line(done.stderr).rpartition("guarded: ")[2] or "a connection has got past the guard"
         raise Unsupported(
-            f"Shoal cannot keep tests on this machine from your own servers ({reason}). It needs Linux 5.3, "
+            f"Shoal cannot keep tests on this machine from your own servers ({reason}). It needs "
             "kernel.yama.ptrace_scope below 2, and no debugger around it. Or run the tests with --in SERVICE"
         )
 
