@@ -33,7 +33,7 @@ class Place:
 
     def unpack(self, release: str) -> None:
         with tarfile.open(DATA / f"{release}.tar.gz") as archive:
-            for entry in archive:  # by hand: Python 3.11.2 has no filters, and later ones ask for one
+            for entry in archive:  # by hand, since the files name their own folder
                 file = self.path / entry.name
                 if entry.isdir():
                     file.mkdir(entry.mode, exist_ok=True)

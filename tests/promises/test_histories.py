@@ -21,6 +21,11 @@ HISTORIES = {
 }
 USUAL = [name for name in HISTORIES if name.endswith("0.3.0") or name.startswith(("link-local", "gateway"))]
 """The oldest recordings need the most rules of replay. CI replays all."""
+NAMES_BY_RECORDING: dict[str, list[str]] = {}
+"""Several releases have written the very same recording, which one replay checks for all of them."""
+for name, history in HISTORIES.items():
+    NAMES_BY_RECORDING.setdefault(history["recording"], []).append(name)
+DISTINCT = [names[0] for names in NAMES_BY_RECORDING.values()]
 
 
 def with_impossible_pids(shown):
@@ -38,11 +43,13 @@ def with_impossible_pids(shown):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", sampled(HISTORIES, *USUAL))
+@pytest.mark.parametrize("name", sampled(DISTINCT, *set(USUAL) & set(DISTINCT)))
 def test_a_recording_replays_to_the_same_state(tmp_path, name):
     (file := tmp_path / "old").write_text(HISTORIES[name]["recording"])
     with closing(replay(*recording.read(file))) as simulation:
-        assert list(lost(with_impossible_pids(HISTORIES[name]["state"]), User(simulation).state())) == []
+        state = User(simulation).state()
+    for alike in NAMES_BY_RECORDING[HISTORIES[name]["recording"]]:
+        assert list(lost(with_impossible_pids(HISTORIES[alike]["state"]), state)) == [], alike
 
 
 @pytest.mark.slow

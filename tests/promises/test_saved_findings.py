@@ -1,4 +1,4 @@
-"""What `shoal try` of earlier releases has saved still plays. The files in data/ are for the buggy shop."""
+"""The scenarios that earlier releases have saved still play. Those of `shoal try` are for the buggy shop."""
 
 import shutil
 import socket
@@ -6,14 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.files.load import load
+from shoal.scenario.files.load import load, parse_yaml
+from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.saved_finding import FINDING_KINDS
 from shoal.trial.plan.experiment import Method
+from tests.promises.test_stored_data import lost
 from tests.support.addresses import free_port
 
 SHOP = Path(__file__).parents[2] / "examples/buggy-shop"
-SAVED = Path(__file__).with_name("data") / "findings-0.6.0"
-SCENARIOS = SAVED.with_name("scenarios-0.5.0")
+DATA = Path(__file__).with_name("data")
 KINDS = {
     "stays-broken", "stale-address", "gives-up", "dead-connection", "start-order", "lasting-damage", "crash",
     "unsafe-retry", "false-success", "wrong-reply", "lost-job", "no-timeout", "retry-storm", "hidden-exit",
@@ -33,7 +34,7 @@ EXPERIMENTS = {
 @pytest.fixture
 def shop(place):
     project = shutil.copytree(SHOP, place.path / "shop")
-    for saved in SAVED, SCENARIOS:
+    for saved in DATA / "findings-0.6.0", DATA / "scenarios-0.5.0":
         shutil.copytree(saved, project / "shoal-try", dirs_exist_ok=True)
     place.environment["SHOP_PORT"] = str(free_port("127.0.0.1", socket.SOCK_STREAM))
     return project
@@ -44,10 +45,21 @@ def test_each_kind_and_experiment_that_a_file_can_name_still_exists():
     assert EXPERIMENTS - {method.label for method in Method} == set()
 
 
-@pytest.mark.parametrize("name", sorted(file.name for file in SAVED.iterdir()))
-def test_a_saved_finding_opens(shop, name):
-    finding = load(shop / "shoal-try" / name).finding
-    assert name.startswith(f"{finding.kind}-{finding.service}")
+@pytest.mark.parametrize(
+    "file", sorted(DATA.glob("*/*.yaml")), ids=lambda file: f"{file.parent.name}/{file.stem}"
+)
+def test_a_saved_scenario_opens_whole(tmp_path, file):
+    project = shutil.copytree(SHOP, tmp_path / "shop")
+    (project / "shoal-try").mkdir()
+    scenario = load(Path(shutil.copy(file, project / "shoal-try")))
+    saved, _ = parse_yaml(file.read_text(), "saved")
+    opened, _ = parse_yaml(scenario_to_yaml(scenario), "opened")
+    for value in (saved, opened):
+        for container in value.get("containers", {}).values():
+            container["files"] = (project / "shoal-try" / container["files"]).resolve()
+        for step in value["timeline"]:
+            step["folder"] = (project / "shoal-try" / step.get("folder", "")).resolve()
+    assert (bool(saved.pop("compose", "")), list(lost(saved, opened))) == (bool(scenario.compose), [])
 
 
 @pytest.mark.long
@@ -56,11 +68,6 @@ def test_a_saved_finding_opens(shop, name):
 def test_a_saved_finding_is_confirmed_again(place, shop):
     said = place.refusal("play shoal-try/unsafe-retry-web-redis-EVAL.yaml --allow-local", cwd="shop")
     assert "web repeats EVAL to redis when the reply is lost" in " ".join(said.split())
-
-
-@pytest.mark.parametrize("name", sorted(file.name for file in SCENARIOS.iterdir()))
-def test_a_saved_scenario_opens_with_all_its_steps(shop, name):
-    assert len(load(shop / "shoal-try" / name).timeline) == 5
 
 
 @pytest.mark.long

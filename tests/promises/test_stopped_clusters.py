@@ -4,23 +4,17 @@ import json
 import subprocess
 import sys
 from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 
 from shoal.cluster.address_blocks import reserve_address_block
 from shoal.versions.release import current_release
 from tests.promises.engine_api import until
+from tests.promises.releases import COMMITS, check_out
 from tests.support.crashes import crash, shut_down
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
-RELEASES = {
-    "0.5.0": "b9ef8d5d",
-    "0.6.0": "1f18af39",
-    "0.7.0": "aa1a7e42",
-    "0.8.0": "2cfe2c9f4",
-}
 WORK = """
 docker network create -d overlay --attachable app
 echo hush | docker secret create word -
@@ -43,11 +37,7 @@ def run_release(tmp_path_factory):
 
     def run(release, place, *words):
         if not (source := sources / release).exists():
-            source.mkdir()
-            unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
-            subprocess.run(
-                ["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True
-            )
+            check_out(release, source, "shoal", "node", "kvstore", "labs", "deploy")
         command = [sys.executable, "-m", "shoal", *words]
         return subprocess.run(
             command, cwd=source, env=place.environment, capture_output=True, text=True
@@ -66,12 +56,12 @@ def run_release(tmp_path_factory):
         ("0.7.0", "--etcd-members 3", "its own stop", True),
         ("0.7.0", "--simulated", "its own stop", False),
         ("0.8.0", "", "stop", False),
-        ("0.8.0", "--simulated", "stop", False),
+        ("0.8.0.dev0", "--simulated", "stop", False),  # the only one with version 4 of the record
     ],
 )
 def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, option, ending, has_neighbor):
     # No name leads to these addresses, so no other test takes them while the cluster is stopped.
-    block = 200 + list(RELEASES).index(release)
+    block = 200 + list(COMMITS).index(release)
     addresses = POOL if option == "--simulated" else ["--block", str(block)]
     place.environment["SHOAL_NODE_LAYER_STORE"] = str(place.path / "layers")
     directory = place.path / "home/old"

@@ -20,6 +20,7 @@ from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.http.join_client import ensure_joined
 from shoal.node.edge.images.store import LayerStore
 from tests.promises.engine_api import call, logs, request, shown, until
+from tests.promises.releases import COMMITS, LAST_RELEASE
 from tests.support.choice import one_in
 from tests.support.real_etcd import running_etcd
 
@@ -208,3 +209,15 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
     (row,) = rows(place)
     appended = {"platform_id": "", "undecided": ANY, "real_programs": ANY, "remarks": ANY}
     assert list(row.items()) == [*table.items(), *appended.items()]
+
+
+@pytest.mark.long
+def test_the_grades_of_the_last_release_are_kept_when_the_class_is_graded_again(
+    place, namespaces, docker_cli
+):
+    place.unpack(COMMITS[LAST_RELEASE])
+    place.environment["XDG_CACHE_HOME"] = str(place.path / "cache")  # as then, there is no guest kernel
+    before, (table,) = place.json("grades/ada/grade.json"), rows(place)
+    assert "Graded 1 " in place.python("shoal", "grade", "1", "class", "--out", "grades", "--trust").stderr
+    now, (row,) = place.json("grades/ada/grade.json"), rows(place)
+    assert (list(lost(before, now)), list(lost(table, row))) == ([], [])
