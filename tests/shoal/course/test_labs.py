@@ -33,7 +33,10 @@ def test_the_course_has_whole_labs_in_a_good_order() -> None:
 
 
 @pytest.mark.parametrize("seed", by_suite(SEEDS[:2], ordinary=[0], long=[]))
-@pytest.mark.parametrize("name", by_suite(NAMES[:8], ordinary=["01-pieces"], long=NAMES[1:8]))
+@pytest.mark.parametrize(
+    "name",
+    by_suite(NAMES[:8], ordinary=["01-pieces"], long=["03-ports", "05-overlay", "06-services", "08-broken"]),
+)
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
 
@@ -45,7 +48,7 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
 
 
 @pytest.mark.parametrize(
-    "name", by_suite(NAMES[8:18], long=[name for name in NAMES[8:18] if name != "14-raft"])
+    "name", by_suite(NAMES[8:18], long=["10-broadcast", "13-log", "15-rpc", "18-commit"])
 )
 def test_each_program_gets_its_grade(name: str) -> None:
     """Only the first lab has its mistakes graded whole. test_programs.py plays those of the others."""

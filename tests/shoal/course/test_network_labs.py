@@ -29,8 +29,7 @@ tshark -r field.pcapng
 """
 
 
-@pytest.mark.parametrize("name", NAMES)
-@pytest.mark.long
+@pytest.mark.parametrize("name", by_suite(NAMES, long=["20-ipv6"]))
 def test_each_answer_gets_its_grade(name: str, docker_cli: str) -> None:
     assert verify(find(name), 0) == []
     assert untested_checks(find(name)) == []

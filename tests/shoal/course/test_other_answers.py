@@ -5,6 +5,7 @@ import pytest
 from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import find, load
 from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files
+from tests.shoal.course.cases import by_suite
 
 CHANGES = {
     "1: a loop, and a disconnect": [
@@ -64,8 +65,9 @@ CHANGES = {
 }
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("name", CHANGES)
+@pytest.mark.parametrize(
+    "name", by_suite(CHANGES, long=[name for name in CHANGES if not name.startswith("17")])
+)
 def test_another_right_answer_gets_all_points(name: str, docker_cli: str) -> None:
     folder = find(name.partition(":")[0])
     changes = DeliberatelyWrongSolution(replace=tuple(CHANGES[name]), loses=(), says="")

@@ -21,7 +21,7 @@ RIGHT = Path(__file__).with_name("right")
 RAFT = find("14")
 MISTAKES = {
     f"{folder.name}: {name}": (folder, wrong)
-    for folder in built_in_labs()[9:18]
+    for folder in built_in_labs()[8:18]
     for name, wrong in wrong_answers(folder).items()
 }
 

@@ -281,6 +281,12 @@ def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:
     assert not verify(TEMPLATE, 0)
 
 
+def test_a_store_that_ignores_the_token_loses_only_the_points_for_partitions(tmp_path: Path) -> None:
+    hand_in(tmp_path, {"ada": solution_files(TEMPLATE, 0, wrong_answers(TEMPLATE)["the token is ignored"])})
+    found = grade(tmp_path, str(TEMPLATE))["grades"]["ada"]
+    assert (points_of(found), " at r" in found["marks"][-1]["seen"]) == ("120", True), found
+
+
 def test_a_store_that_serves_nobody_fails(tmp_path: Path) -> None:
     shutil.copytree(TEMPLATE, tmp_path / "lab")
     text = (TEMPLATE / "lab.yaml").read_text().replace("    needs: [test_one_replica]\n", "")
@@ -292,6 +298,7 @@ def test_a_store_that_serves_nobody_fails(tmp_path: Path) -> None:
     assert (bob["state"], "r1, r2, r3 have exited with code 0" in bob["seen"]) == ("failed", True), bob
 
 
+@pytest.mark.release
 def test_a_student_replays_her_lost_point_and_the_teacher_gets_the_same_bytes(tmp_path: Path) -> None:
     def shoal(words: str, folder: Path = tmp_path) -> str:
         done = subprocess.run([warm_shoal(), *shlex.split(words)], cwd=folder, capture_output=True, text=True)
