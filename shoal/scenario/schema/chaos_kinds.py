@@ -77,7 +77,7 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     @property
     def named_kinds(self) -> set[str]:
         """The kinds of fault that this entry asks for, beyond those that the common recipe chooses."""
-        kinds: set[str] = {*self.kinds, *self.also} - {"auto"}
+        kinds: set[str] = {kind for kind in (*self.kinds, *self.also) if kind != "auto"}
         return kinds | {"command"} if self.command else kinds
 
     @property
