@@ -27,10 +27,11 @@ containers:
     files: .
     command: [python, member.py, etcd-3]
     restart: always
+    data: /var/lib/etcd   # its power failure loses what etcd has not synced
   etcd-4: {on: node-4, network: app, image: python, files: ., command: [python, member.py, etcd-4]}
   etcd-5: {on: node-5, network: app, image: python, files: ., command: [python, member.py, etcd-5]}
 watch:
-  leader: {containers: [etcd-1, etcd-2, etcd-3, etcd-4, etcd-5], command: [cat, /tmp/leader]}
+  leader: {containers: [etcd-1, etcd-2, etcd-3, etcd-4, etcd-5], command: [cat, /dev/shm/leader]}
 timeline:
   - {at: 1s, do: exec, container: etcd-3, command: [etcdctl, put, color, red], prints: OK, within: 14s}
   - at: 15s

@@ -1,4 +1,4 @@
-"""Runs one member of an etcd cluster, and keeps the name of its leader in the file /tmp/leader.
+"""Runs one member of an etcd cluster, and keeps the name of its leader in the file /dev/shm/leader.
 
 The image "python" has the programs of your machine, which must include etcd and etcdctl.
 """
@@ -48,6 +48,6 @@ def leader():
 
 etcd = subprocess.Popen(["etcd", *(f"--{key}={value}" for key, value in options(sys.argv[1]).items())])
 while etcd.poll() is None:
-    Path("/tmp/new").write_text(leader())
-    Path("/tmp/new").rename("/tmp/leader")
+    Path("/dev/shm/new").write_text(leader())
+    Path("/dev/shm/new").rename("/dev/shm/leader")
     time.sleep(0.5)
