@@ -10,7 +10,7 @@ import shutil
 import stat
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
@@ -93,14 +93,15 @@ class MountHistory:
         self._next_look_at = began + 20 * spent_s if spent_s > SLOW_LOOK_S else 0.0
         entries = []
         for source, paths in changed.items():
-            written = self._take_small_written_files(source) if is_command else {}
+            written = self._take_written_files(source) if is_command else {}
             entries += self._entry_for(source, paths, written)
         return entries
 
-    def look_after_step(self) -> None:
-        """Note what programs have written. A replay writes that again."""
+    def look_after_step(self, writable: Collection[Path]) -> None:
+        """Note what programs have written through the mounts ``writable``. A replay writes that again."""
         for source in self._listings if self._has_looked else ():
-            self._written[source].update(self._changed_paths(source))
+            if any(source.is_relative_to(other) or other.is_relative_to(source) for other in writable):
+                self._written[source].update(self._changed_paths(source))
 
     def _entry_for(self, source: Path, paths: set[str], further: States) -> list[Files]:
         listing, closed = self._listings[source], self._unrecorded.pop(source, {})
@@ -110,17 +111,22 @@ class MountHistory:
         states = {path: state for path, state in (states | further).items() if not path.startswith(inside)}
         return [Files(str(source), states, closed)] if states or closed else []
 
-    def _take_small_written_files(self, source: Path) -> States:
-        """Return the states of those, since the user may have saved one of them while programs ran."""
+    def _take_written_files(self, source: Path) -> States:
+        """Return the states of those, since the user may have saved one of them while programs ran.
+
+        A replay usually writes the same again, so of a large file only the digest is kept.
+        """
         states: States = {}
         for path in self._written.pop(source, ()):
             status = self._listings[source].get(path)
             if status is None:
                 states[path] = None
-            elif status.st_size <= SMALL_BYTES:
-                state = self._keep(path, status)
-                if state.content or stat.S_ISDIR(state.mode):
-                    states[path] = state
+                continue
+            state = self._keep(path, status) if status.st_size <= SMALL_BYTES else state_of(path, status)
+            if stat.S_ISREG(state.mode) and not state.content:
+                with suppress(OSError):
+                    state = replace(state, content=digest_of(path))
+            states[path] = state
         return states
 
     def _changed_paths(self, source: Path) -> set[str]:

@@ -28,6 +28,7 @@ class ReplayedMounts:
         self._copies: dict[Path, Path] = {}
         self._is_replaying = False
         self._mounted: set[Path] = set()
+        self._writable: set[Path] = set()
         self._first: dict[Path, Files] = {}
         self._changed: set[Path] = set()
         """The mounted paths that do not hold now what they have held throughout the recording."""
@@ -48,6 +49,8 @@ class ReplayedMounts:
         is_first = source not in self._mounted and is_path_of_machine(mount.source)
         if is_first:
             self._mounted.add(source)
+        if not mount.read_only:
+            self._writable.add(source)
         if not self._is_replaying:
             if is_first and self._history:
                 self._record([self._history.follow(source)])
@@ -122,7 +125,7 @@ class ReplayedMounts:
         """Let the user see what the programs have written."""
         self.catch_up()
         if self._history:
-            self._history.look_after_step()
+            self._history.look_after_step(self._writable)
 
     def catch_up(self) -> None:
         """Wait until the copies and the user's folders are in step."""

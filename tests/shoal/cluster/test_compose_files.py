@@ -126,3 +126,18 @@ def test_check_refuses_what_no_host_can_start(tmp_path: Path, capsys, keys: str,
     (tmp_path / "s.yaml").write_text("{title: t, compose: a.yml}")
     assert check.main([str(tmp_path / "s.yaml")], standalone_mode=False) == 2
     assert reason in " ".join(capsys.readouterr().err.split())
+
+
+def test_secrets_are_masked_although_compose_cannot_read_them_all(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path(".env").write_text("API_TOKEN=made-up-1Ab2Cd3\nthis is no assignment\n")
+    (folder := tmp_path / "deploy").mkdir()
+    job = {
+        "image": "a",
+        "profiles": ["once"],
+        "depends_on": ["gone"],
+        "command": "--password=made-up-4Ef5Gh6",
+    }
+    (folder / "compose.yaml").write_text(json.dumps({"services": {"web": {"image": "a"}, "job": job}}))
+    read_model([folder])
+    assert "made-up" not in known_secrets.mask_text("made-up-1Ab2Cd3 and made-up-4Ef5Gh6")

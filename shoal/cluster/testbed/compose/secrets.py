@@ -37,20 +37,26 @@ def learn_unparsed_env_files(paths: Sequence[Path]) -> None:
     Compose's message about a missing quote or a stray "$" quotes the value.
     """
     for file in locate_project(paths).env_files:
-        for name, value in _ASSIGNMENT.findall(read_text_if_possible(file)):
-            if not (_VARIABLE_REFERENCE.search(value) or value.startswith("-----")):
-                known_secrets.add_variables({f".env/{name}": value}, Source.AMBIENT)
+        _learn_values_as_written(file, Source.AMBIENT)
+
+
+def _learn_values_as_written(file: Path, source: Source) -> None:
+    for name, value in _ASSIGNMENT.findall(read_text_if_possible(file)):
+        if not (_VARIABLE_REFERENCE.search(value) or value.startswith("-----")):
+            known_secrets.add_variables({f".env/{name}": value}, source)
 
 
 def read_all_profiles(
     paths: Sequence[Path], chosen: Mapping[str, str], warn: Callable[[str], None]
 ) -> Mapping[str, Any] | None:
     """Return a project with all its profiles; None if it has no profile, or an invalid one."""
-    if "profiles" not in locate_project(paths).read_compose_files():
+    written = locate_project(paths).read_compose_files()
+    if "profiles" not in written:
         return None
     done = run_compose_config(paths, variables={**chosen, "COMPOSE_PROFILES": "*"})
     if done.returncode:
-        warn("reports do not mask the secrets of inactive profiles, because one of them is not valid")
+        known_secrets.add_written_secrets("compose", written)
+        warn("reports do not mask the secret files of inactive profiles, because one of them is not valid")
         return None
     return dict(json.loads(done.stdout))
 
@@ -74,7 +80,7 @@ def learn_project_secrets(
         try:
             of_file = read_env_files([file], {**variables, **chosen})
         except Unsupported:  # Compose's reason quotes the line, which may have a secret
-            warn(f"reports do not mask the values in {file}, because it is not a valid env file")
+            _learn_values_as_written(file, Source.PASSED_IN)
         else:
             known_secrets.add_variables(of_file, Source.PASSED_IN)
             variables |= of_file

@@ -144,3 +144,12 @@ def test_an_edit_during_the_replay_refuses_it(cluster):
     with pytest.raises(ClusterError, match="during the replay: try again"):
         cluster.replay(lambda: write(cluster.real, {"in": "new"}))
     assert cluster.replay() == [{"in": "old"}]
+
+
+def test_a_large_file_that_she_saves_while_programs_run_is_not_replayed_as_it_was_before(cluster):
+    with cluster.running({"in": "old"}) as mounts:
+        mounts.before_step(is_command=True)
+        write(cluster.real, new := {"in": "x" * (2 << 20)})
+        mounts.after_step()
+        mounts.before_step(is_command=True)
+    assert [files == new for files in cluster.replay()] == [False, True]
