@@ -192,8 +192,9 @@ def test_layers_and_the_files_of_real_containers_open(place, layers):
 
 
 @pytest.mark.long
-def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli, guest_kernel):
+def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli):
     place.unpack(SECOND)
+    place.environment["XDG_CACHE_HOME"] = str(place.path / "cache")  # without a guest kernel, grading is fast
     before = place.json("grades/ada/grade.json")
     (table,) = rows(place)
     assert json.loads(place.shoal("lab hint --json", "class/Ada"))["hint"]
@@ -202,7 +203,7 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
     now = place.json("grades/ada/grade.json")
     assert now["digest"] != before.pop("digest")
     assert 'did not ask for "annex"' in now["notes"].pop()
-    assert "real programs" in now["notes"].pop().lower()  # they confirm the lost point, or cannot run here
+    assert "real programs" in now["notes"].pop().lower()  # they cannot run here
     for mark in now["marks"]:  # the release had its guess at the cause within `why`
         mark["why"] = f"{mark['why']} {mark['hint']}".strip()
     assert list(lost(before, now)) == []
