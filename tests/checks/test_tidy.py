@@ -13,7 +13,6 @@ ROOT = Path(__file__).resolve().parents[2]
 FILE_LINES_MAX = 400
 LONG_FILES = {
     "node/agent.py": "all parts of a node meet here, and nowhere else",
-    "node/config.py": "each setting of a node has its lines here",
 }
 """The files that may be longer, and why. Add one rather than split a file that has one job."""
 
