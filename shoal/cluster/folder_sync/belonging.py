@@ -8,14 +8,6 @@ import posixpath
 import re
 from collections.abc import Iterator
 
-REPORT_SIGNS = re.compile(
-    rb"\A(\xef\xbb\xbf)?(\s|<!--([^-]|-[^-])*-->|<(\?|!DOCTYPE)[^>]*>)*"
-    rb"<(testsuites?|coverage|TestRun|test-run|assemblies)[\s>]"
-    rb"|\A(TAP version|TN:|mode: (set|count|atomic)\n)"
-)
-"""Matches a report of tests or coverage. Only the root counts, since phpunit.xml has such elements too."""
-REPORT_SIGN_BYTES = 1024
-
 _NUMBER = re.compile(r"[0-9][0-9A-Fa-f]*")
 _SEPARATOR = re.compile(r"[-._~]")
 _JOURNAL = re.compile(r"(^|[^a-z])(wal|journal|redo|undo|segment)s?($|[^a-z])", re.IGNORECASE)

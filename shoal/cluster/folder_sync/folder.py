@@ -12,13 +12,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from shoal.cluster.folder_sync.belonging import (
-    REPORT_SIGN_BYTES,
-    REPORT_SIGNS,
-    Belonging,
-    folders_above,
-    is_cache,
-)
+from shoal.cluster.folder_sync.belonging import Belonging, folders_above, is_cache
+from shoal.cluster.folder_sync.reports import is_test_report
 from shoal.cluster.folder_sync.tree import Entry, Tree, has_changed, is_file, is_folder, is_same_inode
 from shoal.cluster.folder_sync.watches import Change, Watches
 from shoal.linux import inotify
@@ -391,12 +386,10 @@ class SyncedFolder:
         """Let tests in a container replace their old report. The kernel does not tell who has written it."""
         if not (self._delivers and copy and is_file(real) and is_file(copy)):
             return
-        if posixpath.splitext(path)[1] not in (".xml", ".trx", ".tap", ".info", ".lcov", ".out", ".txt"):
-            return
-        if not REPORT_SIGNS.search(self.copy.beginning_of(path, REPORT_SIGN_BYTES)):
+        if not is_test_report(self.copy, path):
             return
         self._set_changed(path, False)  # or this would count as a stale read
-        if REPORT_SIGNS.search(self.real.beginning_of(path, REPORT_SIGN_BYTES)):
+        if is_test_report(self.real, path):
             self.real.copy_from(self.copy, path, copy._replace(owner=real.owner), replaces=real)
             self.seen[path] = self.real.entry(path), copy
             self.belonging.set_written(path, False)

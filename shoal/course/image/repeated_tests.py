@@ -108,7 +108,7 @@ def _seen(test: str, ended: TestsEnded) -> str:
 
 
 def _withheld(because: str) -> str:
-    return f'its output is left out, because {because}. With the lab\'s folder, "shoal lab run" prints it.'
+    return f"its output is left out, because {because}"
 
 
 def _names(paths: tuple[str, ...]) -> str:

@@ -141,3 +141,18 @@ def test_secrets_are_masked_although_compose_cannot_read_them_all(tmp_path, monk
     (folder / "compose.yaml").write_text(json.dumps({"services": {"web": {"image": "a"}, "job": job}}))
     read_model([folder])
     assert "made-up" not in known_secrets.mask_text("made-up-1Ab2Cd3 and made-up-4Ef5Gh6")
+
+
+def test_a_large_secret_is_masked_to_its_end_or_refused(tmp_path) -> None:
+    project = {
+        "services": {"web": {"image": "a", "secrets": ["keys"]}},
+        "secrets": {"keys": {"file": "keys"}},
+    }
+    (tmp_path / "compose.yaml").write_text(json.dumps(project))
+    (tmp_path / "keys").write_text("made-up-first-7Ij8\n" * 4000 + "made-up-last-9Kl0Mn1\n")
+    read_model([tmp_path])
+    assert known_secrets.mask_text("made-up-last-9Kl0Mn1") == "<secret:secrets/keys>"
+
+    (tmp_path / "keys").write_text("x" * (2**20 + 1))
+    with pytest.raises(Unsupported, match="more than the 1 MiB"):
+        read_model([tmp_path])

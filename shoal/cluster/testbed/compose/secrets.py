@@ -18,7 +18,8 @@ from shoal.masking.known import known_secrets
 from shoal.masking.rules import Source
 from shoal.scenario.worlds.testbed import Unsupported
 
-SECRET_FILE_BYTES_MAX = 64 << 10
+SECRET_FILE_BYTES_MAX = 1 << 20
+CONFIGURATION_BYTES_MAX = 64 << 10
 MOUNTED_FILES_MAX = 200
 """How many configuration files are read of a mounted folder."""
 CONFIGURATION_SUFFIXES = (
@@ -140,7 +141,7 @@ def _read_start(file: Path) -> str:
         return ""
     try:
         with file.open(errors="replace") as opened:
-            return opened.read(SECRET_FILE_BYTES_MAX)
+            return opened.read(CONFIGURATION_BYTES_MAX)
     except OSError:
         return ""
 
@@ -173,7 +174,10 @@ def _read_secret_file(file: Path, warn: Callable[[str], None]) -> str:
         with file.open("rb") as opened:
             content = opened.read(SECRET_FILE_BYTES_MAX)
             if opened.read(1):
-                warn(f"reports mask only the first {SECRET_FILE_BYTES_MAX >> 10} KiB of the secret {file}")
+                raise Unsupported(
+                    f"the secret {file} has more than the {SECRET_FILE_BYTES_MAX >> 20} MiB that reports can "
+                    "mask: shorten it, or mount it as a volume if it is not secret"
+                )
     except OSError as error:
         warn(f"reports do not mask the secret {file}, because it cannot be read: {error.strerror}")
         return ""
