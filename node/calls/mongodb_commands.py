@@ -18,7 +18,7 @@ def _names(text: str) -> frozenset[bytes]:
 MAX_TRANSACTIONS = 256
 MEANINGFUL_FIELDS = _names("""
     autocommit code collection lastErrorObject lsid maxAwaitTimeMS maxTimeMS n nErrors nModified ok pipeline
-    txnNumber update updates upserted writeConcernError writeErrors
+    sort txnNumber update updates upserted writeConcernError writeErrors
 """)
 VARYING_FIELDS = _names("""
     $clusterTime $configServerState $configTime $gleStats $topologyTime electionId lastCommittedOpTime lsid
@@ -91,7 +91,8 @@ def _repeat_of(command: bytes, document: Document) -> Repeat:
     if _ADDING_OPERATOR.search(change.head):
         return "adds"
     is_pipeline = _UPDATE_PIPELINE.search(change.head) if command == b"update" else change.type_code == _ARRAY
-    return "unknown" if is_pipeline or change.is_cut_short else "same"
+    takes_next = b"sort" in document.fields  # as a worker takes the oldest job
+    return "unknown" if is_pipeline or takes_next or change.is_cut_short else "same"
 
 
 def retry_key_of(document: Document) -> int:

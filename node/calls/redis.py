@@ -6,7 +6,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..model.call_protocols import CallProtocol, Repeat
+from ..model.call_protocols import CallProtocol
 from .conversation import OK, Call, Conversation, Outcome, Parser, Request
 from .numbers import numbers_in
 from .redis_commands import COMMANDS, DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
@@ -19,8 +19,12 @@ from .redis_keys import (
 )
 from .redis_repeats import (
     COUNTS_NEW_MEMBERS,
+    MOVES_VALUES,
+    REMOVES_BY_POSITION,
     SCRIPTS,
     SETS_ITS_KEY,
+    WriteSequence,
+    plain_name,
     repeat_of_command,
     repeat_of_script,
     skips_known_arguments,
@@ -60,7 +64,7 @@ _MAX_WORDS = 16
 _MAX_WORD_BYTES = 40
 _SCRIPT_HASH_BYTES = 40
 """A script counts with the size of its hash, because drivers send either for the same call."""
-_DESCRIBED_AT_END = DECIDED_BY_ARGUMENTS | NEEDS_LATER_ARGUMENTS
+_DESCRIBED_AT_END = DECIDED_BY_ARGUMENTS | NEEDS_LATER_ARGUMENTS | REMOVES_BY_POSITION
 _LENGTH = re.compile(rb".(-1|\d{1,10})\r\n")
 _COMMAND = re.compile(rb"[A-Za-z_][\w.-]{0,31}")
 _ERROR_CODE = re.compile(rb"[A-Z]{2,24}\b")
@@ -95,26 +99,17 @@ class _Transaction:
     key_digest: int = 0
     """The key of all writes so far; 0 if they have several."""
     lifetime_s: float = 0.0
-    repeat: Repeat = ""
+    writes: WriteSequence = field(default_factory=WriteSequence)
     content: Content = field(default_factory=Content)
-    replaced: set[int] = field(default_factory=set)
-    """The first keys that it has deleted or set, so that adding to them has the same result each time."""
 
-    def add_write(self, write: Request, arguments: list[str]) -> None:
+    def add_write(self, write: Request, arguments: list[str], value_digests: list[int]) -> None:
         is_other_key = self.has_write and write.key_digest != self.key_digest
         self.key_digest = (
             0 if is_other_key or may_write_other_keys(write.kind, arguments) else write.key_digest
         )
         if write.lifetime_s or ends_lifetime(write.kind, arguments):
             self.lifetime_s = write.lifetime_s
-        if (
-            write.kind in ("DEL", "UNLINK", "SET")
-            and "NX" not in arguments
-            and len(self.replaced) < _MAX_WORDS
-        ):
-            self.replaced.add(write.key_digest)
-        repeat = "same" if write.repeat == "keyed" or write.key_digest in self.replaced else write.repeat
-        self.repeat = max(self.repeat, repeat, key=("", "same", "unknown", "adds").index)
+        self.writes.add(plain_name(write.kind, arguments), write.key_digest, value_digests, write.repeat)
         self.has_write = True
         self.has_known_write |= not write.is_effect_unknown
 
@@ -125,7 +120,7 @@ class _Transaction:
             is_effect_unknown=self.has_write and not self.has_known_write,
             key_digest=self.key_digest,
             lifetime_s=self.lifetime_s if self.key_digest else 0.0,
-            repeat=self.repeat,
+            repeat=self.writes.repeat,
         )
 
 
@@ -156,7 +151,7 @@ class RedisParser(Parser):
                     content.include(part)
                     if index < _MAX_WORDS:
                         words.append(_Word(head, part.digest))
-                    if index == 1 and _parse_command(words[0].head) not in _DESCRIBED_AT_END:
+                    if index == 1 and not self._needs_all_words(_parse_command(words[0].head)):
                         call = self._begin(words, count, content)
             else:
                 words = [_Word.of_inline(word) for word in line.split()]
@@ -176,6 +171,9 @@ class RedisParser(Parser):
                 if self._transaction:
                     self._transaction.content.include(content)
 
+    def _needs_all_words(self, command: str) -> bool:
+        return command in _DESCRIBED_AT_END or (self._transaction is not None and command in MOVES_VALUES)
+
     def _begin(self, words: list[_Word], count: int, content: Content, script: bytes = b"") -> Call:
         command = _parse_command(words[0].head)
         arguments = [word.head.upper().decode("latin-1") for word in words[1:_MAX_WORDS]]
@@ -190,7 +188,7 @@ class RedisParser(Parser):
             request = request._replace(repeat=repeat_of_script(script))
         elif request.is_write:
             request = request._replace(
-                repeat=repeat_of_command(command, is_effect_unknown=request.is_effect_unknown)
+                repeat=repeat_of_command(command, arguments, is_effect_unknown=request.is_effect_unknown)
             )
         if command == "MULTI":
             self._transaction = self._transaction or _Transaction()
@@ -202,7 +200,7 @@ class RedisParser(Parser):
             self._transaction = None
         elif self._transaction:
             if request.is_write:
-                self._transaction.add_write(request, arguments)
+                self._transaction.add_write(request, arguments, [word.digest for word in words[2:]])
             request = Request(command, is_setup=request.is_setup, key_digest=request.key_digest)
         call = self._calls.begin_request(request, content)
         if command in SETS_ITS_KEY:

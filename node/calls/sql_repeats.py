@@ -8,6 +8,7 @@ from .sql_functions import word_set
 _ARITHMETIC = word_set("+ - * / NOT CONCAT CONCAT_WS ARRAY_APPEND ARRAY_PREPEND DATE_ADD DATE_SUB")
 _UNCLEAR = word_set("| ^ % CASE IF SELECT")
 _ENDS_ASSIGNMENTS = word_set("WHERE FROM RETURNING ORDER LIMIT")
+_PICKS_NEXT_ROWS = word_set("LIMIT FETCH MIN MAX")
 _NEW_ROW = word_set("EXCLUDED NEW")
 
 
@@ -15,12 +16,15 @@ def repeat_of_change(tokens: Sequence[str]) -> Repeat:
     """Classify an INSERT, UPDATE, DELETE or REPLACE. ``tokens`` begin with its verb."""
     words = [token.upper().strip('"`') for token in tokens]
     verb, outer = words[0], _outside_brackets(words)
+    # A statement that takes the first rows of a queue finds others when it comes again.
+    unless_it_adds: Repeat = "same" if _PICKS_NEXT_ROWS.isdisjoint(words) else "unknown"
     if verb == "DELETE":
-        return "same"
+        return unless_it_adds
     if verb == "REPLACE":
         return "keyed"
     if verb == "UPDATE" and "SET" in outer:
-        return _repeat_of_assignments(words[outer.index("SET") + 1 :])
+        repeat = _repeat_of_assignments(words[outer.index("SET") + 1 :])
+        return unless_it_adds if repeat == "same" else repeat
     if verb != "INSERT":
         return "unknown"
     if "UPDATE" not in outer:  # with DO NOTHING or IGNORE, the reply tells whether a row was added

@@ -10,7 +10,7 @@ HIDDEN = "<secret>"
 LENGTH_MIN = 6
 _KEY = (
     r"[\w.-]{0,40}(?:passw(?:or)?d|requirepass|masterauth|secret|token|(?<![a-z])pass"
-    r"|(?:api|access|secret)[_.-]?key)"
+    r"|passphrase|(?:api|access|secret|encryption|signing|master)[_.-]?key(?:_base)?)"
 )
 """Matches only the keys that leave no doubt: in a file, `key` and `auth` mostly mean something else."""
 _VALUE = r"""(?:"(?P<double>[^"\n]+)"|'(?P<single>[^'\n]+)'|(?P<bare>[^\s"'=-][^\s"',;&]*))"""
@@ -26,6 +26,14 @@ _ASSIGNMENTS = (
     re.compile(rf"\b(?P<key>curl) [^\n;|&]{{0,200}}?(?<!\S)(?:-u|--user) +[\w.@-]+:{_VALUE}"),
     re.compile(rf"^(?P<key>[\w.*-]+):(?:\d+|\*):[\w*-]+:[\w*-]+:{_VALUE}$", re.MULTILINE),  # as in .pgpass
 )
+_ACL_RULE = re.compile(r"\b(?:set)?user +\S+ +(?P<rules>(?:on|off) [^\n]*)", re.IGNORECASE)
+_ACL_PASSWORD = re.compile(r"""(?<![^\s"'])>([^\s"']+)""")
+_YAML_BLOCK = re.compile(
+    rf"^(?P<indent> *)(?:- )?(?P<key>{_KEY}):(?: +[>|][+-]?)?[ \t\r]*"
+    r"(?P<lines>(?:\n(?P=indent) +\S+[ \t\r]*$)+)",
+    re.IGNORECASE | re.MULTILINE,
+)
+"""Matches a value on the lines below its key."""
 _XML_ELEMENT = re.compile(rf"<(?P<key>{_KEY})>\s*(?P<value>[^<\s]+)\s*</", re.IGNORECASE)
 _LOGIN = re.compile(r"""(?<![\w.%-])[\w.%-]*:(?!//)(?P<password>[^\s/@"']+)@""")
 _VARIABLE = re.compile(r"\$\{\w+[}:?+-]|\$[A-Z_][A-Z\d_]*\b|\$\(|\{\{|<secret")
@@ -43,6 +51,10 @@ def written_secrets(text: str) -> dict[str, str]:
         if text.endswith("://", 0, login.start()) or text.startswith("tcp(", login.end()):
             found.append(("password", login["password"]))
     found += [(element["key"], element["value"]) for element in _XML_ELEMENT.finditer(text)]
+    for rule in _ACL_RULE.finditer(text):
+        found += [("password", password) for password in _ACL_PASSWORD.findall(rule["rules"])]
+    for block in _YAML_BLOCK.finditer(text):
+        found += [(block["key"], line) for line in block["lines"].split() if not line.endswith(":")]
     for pattern in _ASSIGNMENTS:
         for match in pattern.finditer(text):
             found.append((match["key"], match["double"] or match["single"] or match["bare"]))
