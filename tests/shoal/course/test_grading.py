@@ -113,7 +113,7 @@ def test_ctrl_c_ends_the_grader_and_gives_no_grade(
         finally:
             grader.kill()
     assert (grader.returncode, told.strip()) == (130, b"shoal: interrupted")
-    assert [path.name for path in (tmp_path / "grades").iterdir()] == ["ada"]
+    assert sorted(os.listdir(tmp_path / "grades")) == [".shoal-lab", "ada"]
 
 
 @pytest.mark.long
