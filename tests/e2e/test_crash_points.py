@@ -137,7 +137,7 @@ REPLACES_WITHOUT_SYNC = """
 import os, time
 os.chdir("/data")
 if os.path.exists("state"):
-    print("found", repr(open("state").read()), flush=True); open("/checked", "w"); time.sleep(1000)
+    print("found", repr(open("state").read()), flush=True); open("checked", "w"); time.sleep(1000)
 while True:
     with open("new", "w") as file: file.write("whole")
     os.rename("new", "state"); os.fsync(os.open(".", os.O_RDONLY)); time.sleep(0.05)
@@ -165,7 +165,10 @@ def test_a_finding_says_if_it_needs_the_strict_model(cluster: None, disk: str) -
             {"at": "0s", "do": "wait", "until": "checked=yes", "within": f"{TIMEOUT_S}s"},
         ],
         "watch": {
-            "checked": {"containers": ["db"], "command": ["python", "-c", "open('/checked'); print('yes')"]}
+            "checked": {
+                "containers": ["db"],
+                "command": ["python", "-c", "open('/data/checked'); print('yes')"],
+            }
         },
         "judge": [{"printed": "found ''", "at_most": 0}],
     }
