@@ -1,8 +1,10 @@
 """The removal of a project does what `docker compose down` does."""
 
+import sys
+from pathlib import Path
+
 import pytest
 
-from shoal.cluster.live.compose_binary import find_compose
 from shoal.cluster.testbed.compose.runner import ComposeProjectRunner, read_model
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.play import temporary_cluster
@@ -26,7 +28,7 @@ services:
 @pytest.mark.long
 @pytest.mark.usefixtures("crun", "docker_cli")
 def test_pre_stop_hooks_run(tmp_path, monkeypatch):
-    command, _ = find_compose(oldest=(2, 30))  # the first version with hooks
+    command = (str(Path(sys.executable).with_name("docker-compose")),)  # Debian's Compose has no hooks yet
     for module in "compose_files", "compose.runner":
         monkeypatch.setattr(f"shoal.cluster.testbed.{module}.compose_command", lambda: command)
     (file := tmp_path / "compose.yaml").write_text(PROJECT)
