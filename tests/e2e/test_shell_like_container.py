@@ -75,7 +75,7 @@ def differences(own, others):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("fault", "kind"), cases())
+@pytest.mark.parametrize(("fault", "kind"), list(cases()))
 def test_the_shell_measures_what_a_container_measures(up, fault, kind):
     timeout_s = 2 if FAULTS[fault] == "tcp outcome" else 20
     in_shell, in_container = [], []

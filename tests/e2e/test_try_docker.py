@@ -108,6 +108,7 @@ def errors(result):
     return [(found["kind"], found["service"]) for found in result["findings"] if found["severity"] == "error"]
 
 
+@pytest.mark.long
 def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
     script = f"""
         compose="docker compose -p ci"

@@ -19,7 +19,7 @@ MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
 PLAYS_SEEDS = "shoal.cli.maelstrom_runs.MaelstromTestRunner._play_on_virtual_time"
 WITH_SEED = {
     f"sim {SCENARIO}": "shoal.engines.simulator.explore",
-    "incident run stale-dns": "shoal.simulator.explore.explore",
+    "incident run stale-dns": "shoal.cli.commands.incident.explore",
     MAELSTROM: PLAYS_SEEDS,
 }
 """The commands that also have --seed, each with the function that gets its seeds."""
@@ -103,7 +103,7 @@ def test_maelstrom_takes_them_as_test_count_and_plays_a_range_of_one() -> None:
 
 def test_lab_verify_counts_from_0() -> None:
     for text, seeds in (("2", [0, 1]), ("9,4", [9, 4])):
-        arguments = arguments_of("shoal.pools.process_pool.play_seeds", f"lab verify 1 --seeds {text}")
+        arguments = arguments_of("shoal.cli.commands.lab.play_seeds", f"lab verify 1 --seeds {text}")
         assert list(arguments[1]) == seeds
 
 
@@ -112,7 +112,7 @@ def test_a_grade_always_includes_the_students_seed(tmp_path: Path, monkeypatch: 
     place.write_starter_files("python")
     monkeypatch.chdir(tmp_path)
     for text, more in (("2", (0, 1)), ("4-5", (4, 5))):
-        (job,) = arguments_of("shoal.course.grading.grade", f"lab check --seeds {text}")
+        (job,) = arguments_of("shoal.cli.commands.lab.grade", f"lab check --seeds {text}")
         assert job.seeds == (place.student_seed, *more)
     assert "at most 1,000 seeds" in run("lab check --seeds 1001").output
     classroom, _ = arguments_of(
