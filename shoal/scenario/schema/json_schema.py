@@ -20,6 +20,7 @@ from shoal.versions.stored_formats import FIRST, MARK, USER_FILE
 def schema() -> dict[str, Any]:
     """Return the JSON schema of scenario files, for editors and for docs/reference.py."""
     whole = msgspec.json.schema(Scenario, schema_hook=_duration_schema)
+    _flatten_unions(whole)
     kinds: list[type[msgspec.Struct]] = [Scenario, *_subclasses(Struct)]
     for kind in kinds:
         if definition := whole["$defs"].get(kind.__name__):
@@ -34,6 +35,17 @@ def schema() -> dict[str, Any]:
     whole["$defs"]["Scenario"]["patternProperties"] = {"^x-": {}}
     whole["$defs"]["Scenario"]["required"].remove("title")  # a file is named after itself
     return whole
+
+
+def _flatten_unions(part: object) -> None:
+    """Merge each union into the union around it. msgspec nests them where a member is a type alias."""
+    if isinstance(part, list):
+        for item in part:
+            _flatten_unions(item)
+    elif isinstance(part, dict):
+        _flatten_unions(list(part.values()))
+        if "anyOf" in part:
+            part["anyOf"] = [inner for member in part["anyOf"] for inner in member.get("anyOf", [member])]
 
 
 def _duration_schema(kind: type[Any]) -> dict[str, Any]:
