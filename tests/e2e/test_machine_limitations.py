@@ -70,7 +70,10 @@ def test_the_owner_of_a_folder_from_docker_is_named(sh, needs_root, mode, part):
     )
     assert "sudo chown -R" in sh(f"fails docker start -a {name}")
     code, said = run_project(sh, "play --name default s.yaml", f"touch /d/{part}/x", volumes=[f"./{name}:/d"])
-    assert code in (2, 3), said
+    if mode == 0o755:  # Shoal can copy it, so the service writes as it would on Docker
+        assert (code, os.listdir(sh.folder / name)) == (0, []), said
+    else:
+        assert code in (2, 3), said
     assert "belongs to user 999" in said
 
 
