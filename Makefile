@@ -42,7 +42,7 @@ else
 endif
 
 # The live verdicts run last, also if other tests have failed. pytest exits with 5 if it selects no test, which one phase may do.
-test-all: dev ## run the long tests, too; one area: make test-all ONLY=tests/shoal/guest
+test-all: dev ## run the long tests, too; one area: make test-all ONLY=tests/shoal/engines/guest
 	@$(PYTEST) $(SIDE_BY_SIDE) 4 -m "not alone and not release" $(ONLY) $(ARGS); first=$$?; \
 	$(PYTEST) -m "alone and not release" $(ONLY) $(ARGS); \
 	case $$first,$$? in 0,0 | 0,5 | 5,0) true ;; *) false ;; esac

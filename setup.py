@@ -69,7 +69,7 @@ PARTS = (
     Part("kvstore", "shoal/kvstore", CODE),
     # Students install the labs without their solutions.
     Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
-    # The manual and the files to which it links keep their layout (shoal/machine/installation.py).
+    # The manual and the files to which it links keep their layout (shoal/system/machine/installation.py).
     Part("docs", "shoal/docs", ("**/*.md", "**/*.png", "*.json"), is_linked=False),
     *(Part(name, f"shoal/{name}", is_linked=False) for name in PAGES),
     Part("examples", "shoal/examples", ("**/*",), is_linked=False),

@@ -15,7 +15,7 @@ from typing import Any
 import grpc.aio
 from aetcd import rpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from .errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from .etcd_messages import MATCHES_ALL

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 from aetcd import rpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from .errors import StoreError
 from .etcd_connection import EtcdConnection, EtcdRefused

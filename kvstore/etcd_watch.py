@@ -13,7 +13,7 @@ from itertools import groupby
 import grpc.aio
 from aetcd import rpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from .errors import HistoryCompacted, StoreError, StoreRevisionWentBack, StoreUnavailable
 from .etcd_connection import BROKEN_STREAM_ERRORS, error_text

@@ -20,8 +20,8 @@ from typing import Any
 
 from msgspec.structs import astuple
 
-from shoal.machine import timeouts
-from shoal.versions.stored_formats import STORE, UnknownFormat
+from shoal.system.machine import timeouts
+from shoal.system.versions.stored_formats import STORE, UnknownFormat
 
 from .errors import StoreError, StoreUnavailable
 from .live import WatchableStore

@@ -14,7 +14,7 @@ from typing import Annotated, Any, get_args
 
 import msgspec
 
-from shoal.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
+from shoal.system.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
 from .settings import (
     AUTO,

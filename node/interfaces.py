@@ -4,8 +4,9 @@ They cover the clock, datagrams and RPCs between nodes, ports on the real machin
 plugins, telemetry, and the stores of new swarms. Two more are defined elsewhere: the key-value store
 (kvstore/store.py) and image content (images/content.py).
 
-Each has two complete, independent implementations: node/edge/ (sockets, clocks, gRPC) and shoal/simulator/
-(virtual time, an in-memory network). Faults are wrappers around these interfaces (node/chaos/).
+Each has two complete, independent implementations: node/edge/ (sockets, clocks, gRPC) and
+shoal/engines/simulator/ (virtual time, an in-memory network). Faults are wrappers around these interfaces
+(node/chaos/).
 """
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
@@ -14,7 +15,7 @@ from enum import StrEnum
 from typing import Protocol, runtime_checkable
 
 from shoal.kvstore.store import Store
-from shoal.machine.installation import manual_page
+from shoal.system.machine.installation import manual_page
 
 from .errors import Unavailable
 

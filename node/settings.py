@@ -18,8 +18,8 @@ from typing import Annotated, Any, get_args, get_origin
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.masking.written import without_written_secrets
+from shoal.system.decoding import prepared
+from shoal.system.masking.written import without_written_secrets
 
 AUTO = "auto"
 """Stands for a value that depends on where the node runs (node/edge/sockets/address_discovery.py)."""

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 import click
 
-from shoal.advice.packages import PROGRAMS, LinuxDistribution, install_command
+from shoal.system.advice.packages import PROGRAMS, LinuxDistribution, install_command
 
 BARE = ("git", "make")
 """What a machine needs, beside Python, before this script can run."""

@@ -341,7 +341,7 @@ def pytest_runtest_makereport(
 
 def _with_masked_secrets(report: pytest.TestReport) -> pytest.TestReport:
     """Mask the failure and the captured output of a test, once a swarm or a scenario has been used."""
-    if (masking := sys.modules.get("shoal.masking.known")) is not None:
+    if (masking := sys.modules.get("shoal.system.masking.known")) is not None:
         mask = masking.known_secrets.mask_text
         report.sections = _mask_strings(report.sections, mask)
         report.longrepr = _mask_strings(report.longrepr, mask)

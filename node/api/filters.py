@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import InvalidParameter
 from ..model.pattern import InvalidRegex, compile_regex

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..builder.build import BuildOptions
 from ..builder.builder import CommitOptions

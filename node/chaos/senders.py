@@ -11,7 +11,7 @@ the switchboard and captures never see it.
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..wire.super_frame import SuperFrame
 from .faults import Direction, IpProtocol, TrafficAttributes

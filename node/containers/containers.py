@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..errors import (
     Conflict,

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import InvalidParameter, NotFound
 from ..model.choices import record_choice

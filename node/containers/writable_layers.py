@@ -14,9 +14,9 @@ from urllib.parse import quote, unquote
 
 import msgspec
 
-from shoal.decoding import prepared
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import OPERATIONS_MAX, VALUE_BYTES_MAX, Delete, Put, Store, Transaction
+from shoal.system.decoding import prepared
 
 from ..interfaces import Clock
 from ..model.output import Output

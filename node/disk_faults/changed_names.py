@@ -1,6 +1,6 @@
 """Decides which unsynced changes of directory entries survive a power failure.
 
-Simulations (shoal/simulator/kernel/durability.py) and data folders (node/edge/keeper/disk/) both use it.
+Simulations (shoal/engines/simulator/kernel/durability.py) and data folders (node/keeper/disk/) both use it.
 torn_files.py decides about the content of files.
 
 The idea

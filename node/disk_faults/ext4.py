@@ -17,7 +17,7 @@ The caller tracks commits and writebacks. This module either draws an outcome fo
 an outcome of the strict model is possible here too.
 
 It draws only states that ext4's documentation allows, but not all of them. The journal can commit at any
-moment, so the model assumes a commit wherever it cannot tell. tests/node/edge/keeper/test_real_ext4.py
+moment, so the model assumes a commit wherever it cannot tell. tests/node/keeper/test_real_ext4.py
 compares it with a real ext4, which can also do the following:
 
 - It can commit between emptying a file and writing it, and the fsync of an unchanged file may commit nothing.

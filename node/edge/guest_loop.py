@@ -6,7 +6,7 @@ import time
 from collections.abc import Coroutine
 from typing import Any
 
-from .keeper.clocks import kernel_supports_clock_faults
+from ..keeper.clocks import kernel_supports_clock_faults
 
 INTERVAL_S = 0.0005
 SKIPS_MAX = 8

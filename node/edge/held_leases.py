@@ -23,7 +23,7 @@ from shoal.kvstore.errors import LeaseExpired, StoreError
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Store
 from shoal.kvstore.wrapper import StoreWrapper
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..config import NodeConfig
 from ..tasks import TaskScope, report_unexpected_exception

@@ -19,10 +19,11 @@ from shoal.kvstore.errors import StoreError
 from shoal.kvstore.mvcc import FIRST_REVISION
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Store
-from shoal.linux import syscalls
-from shoal.machine import descriptor_limit, timeouts
+from shoal.system.linux import syscalls
+from shoal.system.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
+from ..builtin_images.root_trees import IMAGES_CACHE
 from ..config import WAS_PAUSED, LanNeighborAddresses, NodeConfig
 from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
@@ -35,7 +36,6 @@ from ..rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
 from ..state import keys
 from ..tasks import exception_event_fields
 from . import guest_loop
-from .builtin_images.root_trees import IMAGES_CACHE
 from .clock import SystemClock
 from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.server import RpcServer

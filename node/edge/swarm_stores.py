@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 from shoal.kvstore.store import Store
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..config import AUTHORITIES, NodeConfig
 from ..errors import Unavailable

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.store import Put, Store, Transaction, absent
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..config import NodeConfig
 from ..errors import Conflict, Failed, Forbidden, InvalidParameter, Unavailable

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.machine import timeouts
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 from ..errors import Failed, NodeError, Unavailable
 from ..interfaces import Clock

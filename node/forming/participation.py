@@ -15,7 +15,7 @@ from functools import partial
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.optional import OptionalStore
 from shoal.kvstore.store import Store
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..interfaces import Clock, Telemetry
 from ..model.member import NodeRecord

@@ -14,5 +14,5 @@ none. That is slow. When those programs have ended and left no change, container
     customization.py  tells whether any change is left
     audit.py          names the changes that cannot take effect
 
-node/edge/netns/host_takeover.py puts these together. Shoal's own rules are in node/edge/keeper/host_rules.py.
+node/edge/netns/host_takeover.py puts these together. Shoal's own rules are in node/keeper/host_rules.py.
 """

@@ -3,7 +3,7 @@
 import msgspec
 from msgspec.structs import replace
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import InvalidParameter
 from .mount import VOLUMES_ROOT

@@ -1,7 +1,7 @@
 """Events from which a testbed learns which container has tried to reach which.
 
 A node cannot name the callee, which may be down, on another host, or not created yet. So it reports the
-labels that its containers have, and the labels that they ask for. shoal/scenario/worlds/contacts.py joins
+labels that its containers have, and the labels that they ask for. shoal/testbed/contacts.py joins
 the two. ``at`` is in seconds, on a clock that no fault changes.
 """
 

@@ -10,7 +10,7 @@ from typing import Literal
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 GAPS_MAX = 1000
 """The most gaps that a log keeps of each kind."""

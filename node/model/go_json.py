@@ -10,7 +10,7 @@ from typing import Any, cast
 import msgspec
 from msgspec import inspect
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import InvalidParameter
 

@@ -20,7 +20,7 @@ import msgspec
 from msgspec import Meta
 from msgspec.structs import replace
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import InvalidParameter
 from . import go_json

@@ -5,7 +5,7 @@ import random
 import msgspec
 
 from shoal.kvstore.store import Compare, Put, Transaction
-from shoal.versions.stored_formats import RECORD, UnknownFormat
+from shoal.system.versions.stored_formats import RECORD, UnknownFormat
 
 from ..errors import Conflict, Failed, Unavailable
 from ..interfaces import Clock

@@ -26,7 +26,7 @@ from typing import Any
 import msgspec
 
 from shoal.kvstore.store import Transaction
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..dns.zones import DnsZoneRegistry
 from ..drivers.base import Driver, NetworkJoinResult

@@ -19,7 +19,7 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..errors import Failed, NotFound
 from ..interfaces import ANSWER_BYTES_MAX, Clock, PluginResponse, Plugins, PluginUnavailable

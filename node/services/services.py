@@ -11,7 +11,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..errors import Forbidden, NotFound
 from ..interfaces import Clock

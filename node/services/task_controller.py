@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..containers.access import check_image_within_access_limit
 from ..containers.containers import Containers

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ..containers.instances import ContainerInstanceRegistry
 from ..containers.log_drivers import check_log_readable

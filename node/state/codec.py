@@ -4,8 +4,8 @@ from functools import lru_cache
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.versions.stored_formats import RECORD, UnknownFormat
+from shoal.system.decoding import prepared
+from shoal.system.versions.stored_formats import RECORD, UnknownFormat
 
 REMEMBERED_MAX = 65_536
 """Size of the cache of decoded values. A watch often repeats what a listing returned, and in a simulation

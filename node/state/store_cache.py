@@ -16,7 +16,7 @@ from shoal.kvstore.errors import StoreError, StoreFull, StoreUnavailable, WriteO
 from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.group_commit import TransactionBatcher
 from shoal.kvstore.store import CommitResult, Store, Transaction, WatchEventBatch
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..errors import Unavailable
 from ..interfaces import Clock

@@ -17,7 +17,7 @@ from functools import partial
 
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.store import OPERATIONS_MAX, Delete, Put, Store, Transaction
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from . import keys
 from .view import View

@@ -17,7 +17,7 @@ import random
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable, Telemetry
 from ..model.member import Member

@@ -14,8 +14,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shoal.decoding import prepared
 from shoal.kvstore.store import Compare, Put, Transaction
+from shoal.system.decoding import prepared
 
 from .. import errors
 from ..config import NodeConfig

@@ -12,13 +12,12 @@ import click
 from click.core import ParameterSource
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import scenario_report
 from shoal.cli.terminal import print_stderr_line, set_status_line
-from shoal.cluster.testbed.compose.runner import project_env_var_assignments, read_model
-from shoal.machine.installation import manual_page
-from shoal.node.edge.keeper.disk.requests import DEVICE as FUSE_DEVICE
+from shoal.databases.survey.derivation import derive_scenario, describe_survey
+from shoal.engines.live.compose.runner import project_env_var_assignments, read_model
+from shoal.node.keeper.disk.requests import DEVICE as FUSE_DEVICE
 from shoal.node.model.gaps import Gap
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
@@ -26,7 +25,8 @@ from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.results.survey import Survey
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.survey.derivation import derive_scenario, describe_survey
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine.installation import manual_page
 
 DEFAULT_SEEDS = "1-10"
 """One cycle of the common recipe's themes. It begins with failovers, which lose writes more often than the

@@ -8,7 +8,7 @@ from shoal.cluster.engine_client import (
     task_and_service_names,
 )
 from shoal.cluster.record import ClusterError, NodeEntry
-from shoal.scenario.compose.replicas import ALL, describe_unaffected_replicas, expand_container_lists
+from shoal.docker.compose.replicas import ALL, describe_unaffected_replicas, expand_container_lists
 from shoal.scenario.schema.step import FaultStep
 
 LABEL = "com.docker.compose."

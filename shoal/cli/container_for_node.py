@@ -2,9 +2,9 @@
 
 import shlex
 
-from shoal.advice.suggestions import docker_env_command
 from shoal.cluster.record import NoSuchNode
 from shoal.cluster.wrong_host import hosts_with_container
+from shoal.system.advice.suggestions import docker_env_command
 
 DOCKER_VERBS = {"logs": "logs", "kill": "kill", "pause": "pause", "resume": "unpause", "restart": "restart"}
 """Maps each shoal subcommand that acts on a node to docker's equivalent for a container."""

@@ -13,19 +13,19 @@ import click
 
 from shoal.cli.parameter_types import TIME
 from shoal.engines.engine import Engine
+from shoal.engines.search.detours import with_detour
+from shoal.engines.simulator.kernel.fork_server import enable_debugger
+from shoal.engines.simulator.play import play
+from shoal.engines.simulator.testbed import SimulatedTestbed
 from shoal.judge.verdict import Verdict
+from shoal.play.prompt import HELP, DebugPrompt
 from shoal.report.summary import format_timed_event
-from shoal.scenario.play.prompt import HELP, DebugPrompt
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.search.detours import with_detour
-from shoal.simulator.kernel.fork_server import enable_debugger
-from shoal.simulator.play import play
-from shoal.simulator.testbed import SimulatedTestbed
-lazy from shoal.engines.guest import GuestKernelEngine
-lazy from shoal.guest.machine import GuestExitedEarly, GuestMachine
-lazy from shoal.guest.messages import Command, Data, Played, Said, Stopped
-lazy from shoal.guest.missing import result_allowing_for_missing_features
+from shoal.testbed.interface import Unsupported
+lazy from shoal.engines.guest.engine import GuestKernelEngine
+lazy from shoal.engines.guest.machine import GuestExitedEarly, GuestMachine
+lazy from shoal.engines.guest.messages import Command, Data, Played, Said, Stopped
+lazy from shoal.engines.guest.missing import result_allowing_for_missing_features
 
 CAPTURE = "capture FILE TIME [FILTER]  capture the packets of the next 2s or so, as pcapng\n"
 ANOTHER_RUN = "This may be another run than before: a thread was preempted by force, or the events differ."

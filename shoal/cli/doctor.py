@@ -11,11 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from shoal.advice.packages import LinuxDistribution, install_command
-from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster.address_blocks import reserve_address_block
 from shoal.cluster.live import compose_binary, downloads, etcd_binary, fast_path
-from shoal.cluster.live.versions import (
+from shoal.cluster.live.program_versions import (
     ProgramVersionUnknown,
     format_version,
     parse_version,
@@ -23,28 +21,30 @@ from shoal.cluster.live.versions import (
     read_program_version_text,
 )
 from shoal.cluster.record import ClusterError, home, make_private_directory
-from shoal.guest.kernel.build import check_kernel_can_be_built, kernel_cache_entry
-from shoal.guest.kernel.source import KernelSource
-from shoal.guest.modes import why_no_fast_mode
-from shoal.linux.root_advice import is_in_image
-from shoal.machine.architecture import why_no_guest_kernel
-from shoal.machine.installation import manual_page
-from shoal.maelstrom.programs import node_js
-from shoal.maelstrom.programs.compiled import go, java, rust
-from shoal.maelstrom.programs.launcher import StartError
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
+from shoal.course.maelstrom.programs import node_js
+from shoal.course.maelstrom.programs.compiled import go, java, rust
+from shoal.course.maelstrom.programs.launcher import StartError
+from shoal.engines.guest.kernel.build import check_kernel_can_be_built, kernel_cache_entry
+from shoal.engines.guest.kernel.source import KernelSource
+from shoal.engines.guest.modes import why_no_fast_mode
+from shoal.engines.simulator.kernel.fork_server import ForkServer
+from shoal.node.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from shoal.node.edge.fast_path.rules import SLOWER
-from shoal.node.edge.keeper.disk.requests import check_fuse_device
 from shoal.node.edge.oci.probe import (
     check_data_folder_support,
     check_real_container_support,
     probe_limitable_resources,
 )
 from shoal.node.errors import NodeError
+from shoal.node.keeper.disk.requests import check_fuse_device
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import Limit
 from shoal.scenario.files.node_settings import has_internet
-from shoal.simulator.kernel.fork_server import ForkServer
+from shoal.system.advice.packages import LinuxDistribution, install_command
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
+from shoal.system.linux.root_advice import is_in_image
+from shoal.system.machine.architecture import why_no_guest_kernel
+from shoal.system.machine.installation import manual_page
 
 DOCKER_MIN = 20, 10
 CRUN_TESTED, CRUN_COMPLETE = (0, 17), (1, 8)

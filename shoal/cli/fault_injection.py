@@ -15,7 +15,6 @@ from urllib.parse import quote
 import click
 from msgspec.structs import fields
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.compose_services import expand_compose_service_names
 from shoal.cli.fault_warnings import warnings_about_fault
 from shoal.cli.node_calls import call_node, call_nodes
@@ -47,6 +46,7 @@ from shoal.scenario.schema.injections import fault_injection_requests, node_grou
 from shoal.scenario.schema.site_members import describe_outsiders, site_names, with_site_members
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
 from shoal.scenario.schema.values import Seconds
+from shoal.system.advice.suggestions import suggested_command
 
 _TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": BYTES}
 

@@ -7,15 +7,15 @@ from contextlib import contextmanager
 
 import click
 
-from shoal.advice.suggestions import shoal_executable
 from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import print_json
 from shoal.cli.terminal import set_status_line, styled
 from shoal.cluster.record import ClusterError
+from shoal.system.advice.suggestions import shoal_executable
 lazy from shoal.course.grade import Grade
 lazy from shoal.course.lab import LabError
+lazy from shoal.course.maelstrom.programs.launcher import StartError
 lazy from shoal.course.teacher.formats import grade_as_dict
-lazy from shoal.maelstrom.programs.launcher import StartError
 lazy from shoal.node.errors import NodeError
 
 COLORS = {"passed": "green", "failed": "red", "not checked": "yellow"}

@@ -13,7 +13,7 @@ from shoal.cli.output import print_error
 from shoal.cli.overview import COMMANDS, EXAMPLES, PLACES, SUMMARY, help_sections
 from shoal.cli.terminal import sanitize_stdout_and_stderr
 from shoal.cluster.record import ClusterError, NoSuchNode, disk_full_message, home
-from shoal.machine import descriptor_limit
+from shoal.system.machine import descriptor_limit
 lazy from shoal.cli.container_for_node import explain_unknown_node
 
 SHARED_MODULES = {

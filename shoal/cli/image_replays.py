@@ -4,9 +4,9 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import print_json
 from shoal.cli.terminal import set_status_line
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.course.checks.tries import draw_try
 lazy from shoal.course.image.grading import open_image_grader
 lazy from shoal.course.workplace import StudentLabFolder

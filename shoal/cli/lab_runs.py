@@ -12,16 +12,15 @@ import click
 lazy import msgspec
 lazy from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.grades import convert_lab_errors, print_grade
 from shoal.cli.image_replays import replay_check_of_image
 from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
-from shoal.maelstrom.schedules.schedule import parse_schedule
-from shoal.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
-from shoal.maelstrom.steps import search_step_of
-lazy from shoal.advice.borrowed_packages import describe_borrowed_packages
+from shoal.course.maelstrom.schedules.schedule import parse_schedule
+from shoal.course.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
+from shoal.course.maelstrom.steps import search_step_of
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.course.checks.program_checks import (
     config_and_seed_for_repetition,
     maelstrom_settings_of,
@@ -30,17 +29,18 @@ lazy from shoal.course.checks.program_checks import (
 lazy from shoal.course.checks.student_program import jail_limits
 lazy from shoal.course.generated_files import write_generated_files
 lazy from shoal.course.grading import grade
+lazy from shoal.course.maelstrom import shrink as shrinking
+lazy from shoal.course.maelstrom.diagram import RunSequenceDiagram
+lazy from shoal.course.maelstrom.page import maelstrom_report_html
+lazy from shoal.course.maelstrom.real_time_gaps import dropped_in_real_time
+lazy from shoal.course.maelstrom.result import Result, report_lines
+lazy from shoal.course.maelstrom.run import MaelstromRunCallbacks
+lazy from shoal.course.maelstrom.shrink import Play
+lazy from shoal.course.maelstrom.transcript import RecordedRun
 lazy from shoal.course.students import PROGRAMS
 lazy from shoal.course.workplace import StudentLabFolder
-lazy from shoal.maelstrom import shrink as shrinking
-lazy from shoal.maelstrom.diagram import RunSequenceDiagram
-lazy from shoal.maelstrom.real_time_gaps import dropped_in_real_time
-lazy from shoal.maelstrom.result import Result, report_lines
-lazy from shoal.maelstrom.run import MaelstromRunCallbacks
-lazy from shoal.maelstrom.shrink import Play
-lazy from shoal.maelstrom.transcript import RecordedRun
 lazy from shoal.scenario.results.gaps import verdict_despite
-lazy from shoal.web.maelstrom_page import maelstrom_report_html
+lazy from shoal.system.advice.borrowed_packages import describe_borrowed_packages
 
 type _Play = Play  # named directly in a dataclass, it would be imported at once
 

@@ -9,26 +9,26 @@ from pathlib import Path
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
 from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
-from shoal.cluster.testbed.compose.runner import project_env_var_assignments
-from shoal.cluster.testbed.folder_copies import copy_data_folders
-from shoal.cluster.testbed.play import play
-from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.engines.live.compose.runner import project_env_var_assignments
+from shoal.engines.live.folder_copies import copy_data_folders
+from shoal.engines.live.play import play
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.search.detours import play_past_accepted_failures, with_detour
+from shoal.engines.search.seeds import SeedSearch
+from shoal.play.faults.chaos import depends_on_seed, generate_scenario_for_seed
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
-from shoal.scenario.faults.chaos import depends_on_seed, generate_scenario_for_seed
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders
-from shoal.search.detours import play_past_accepted_failures, with_detour
-from shoal.search.seeds import SeedSearch
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.trial.entry import play_finding
 lazy from shoal.web.runs import RunRecording, record_live_cluster
 

@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.packet_trace import CONNECT_S, PacketPath, capture_during, path_of_probe, split_destination
 from shoal.cluster.capture.hops import Role
 from shoal.cluster.capture.links import describe_link
@@ -19,6 +18,7 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.internet.uplink import NAME as UPLINK
 from shoal.node.model.address import parse_ip
 from shoal.scenario.schema.distance import request_allowance_s
+from shoal.system.advice.suggestions import suggested_command
 
 ANSWER_WAIT_S = 1.5
 """How long the connection stays open. The relay accepts it at once, so only the capture shows an answer."""

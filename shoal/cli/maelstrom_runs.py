@@ -11,27 +11,27 @@ from typing import Any
 import click
 import msgspec
 
-from shoal.advice.suggestions import shoal_executable
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.terminal import StatusLine
-from shoal.maelstrom.diagram import RunSequenceDiagram
-from shoal.maelstrom.junit import results_as_junit
-from shoal.maelstrom.messages import Message, encode_message
-from shoal.maelstrom.play import check_failure_reproduces, must_run_in_real_time, play
-from shoal.maelstrom.programs.choose import ProgramInvocation
-from shoal.maelstrom.result import REAL, VIRTUAL, Result, report_lines
-from shoal.maelstrom.run import MaelstromRunCallbacks
-from shoal.maelstrom.settings import Settings
-from shoal.maelstrom.shrink import ShrinkResult, shrink
-from shoal.maelstrom.transcript import RecordedRun
-from shoal.masking.known import known_secrets
-from shoal.pools.process_pool import play_seeds
+from shoal.course.maelstrom.diagram import RunSequenceDiagram
+from shoal.course.maelstrom.junit import results_as_junit
+from shoal.course.maelstrom.messages import Message, encode_message
+from shoal.course.maelstrom.play import check_failure_reproduces, must_run_in_real_time, play
+from shoal.course.maelstrom.programs.choose import ProgramInvocation
+from shoal.course.maelstrom.result import REAL, VIRTUAL, Result, report_lines
+from shoal.course.maelstrom.run import MaelstromRunCallbacks
+from shoal.course.maelstrom.settings import Settings
+from shoal.course.maelstrom.shrink import ShrinkResult, shrink
+from shoal.course.maelstrom.transcript import RecordedRun
+from shoal.engines.search.pools.process_pool import play_seeds
+from shoal.engines.search.seeds import SeedSearch
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.result import INTERRUPTED
-from shoal.search.seeds import SeedSearch
-lazy from shoal.maelstrom.folder import write_run_folder
-lazy from shoal.web.maelstrom_page import maelstrom_report_html
+from shoal.system.advice.suggestions import shoal_executable
+from shoal.system.masking.known import known_secrets
+lazy from shoal.course.maelstrom.folder import write_run_folder
+lazy from shoal.course.maelstrom.page import maelstrom_report_html
 
 OMITTED_FROM_REPLAY = ("--seed", "--seeds", "--test-count", "--report", "--keep", "--junit", "--budget")
 """Options that are removed, with their values, from the printed command for reproducing one run."""

@@ -11,9 +11,9 @@ from typing import Any
 import click
 lazy from rich.table import Table
 
-from shoal.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, STUDENT_FILE, default_cluster
 from shoal.cli.parameter_types import CLUSTER
-from shoal.machine.installation import manual_page
+from shoal.system.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, STUDENT_FILE, default_cluster
+from shoal.system.machine.installation import manual_page
 lazy from shoal.cli.rich_console import RichConsole
 lazy from shoal.cluster.record import LAB_OF_CLUSTER, Cluster, cluster_directory_path
 

@@ -1,6 +1,6 @@
 """The subcommands of `shoal` with their summaries, and the text of `shoal --help`. It loads quickly."""
 
-from shoal.machine.installation import installed_path, manual_page
+from shoal.system.machine.installation import installed_path, manual_page
 
 SUMMARY = "Run emulated Docker hosts, and find out which faults break a system."
 EXAMPLES = (

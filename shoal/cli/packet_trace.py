@@ -24,7 +24,6 @@ from shoal.cluster.capture.reasons import explain_hop
 from shoal.cluster.connections import connect_node
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
-from shoal.machine import timeouts
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane
@@ -39,6 +38,7 @@ from shoal.node.model.times import NANOSECONDS
 from shoal.node.stack.interface import is_loopback
 from shoal.node.topology import Link, Topology
 from shoal.scenario.schema.distance import request_allowance_s
+from shoal.system.machine import timeouts
 
 REPORT_TIMEOUT_S = 10.0  # for all nodes to deliver their captures after the ping
 CONNECT_S = 3.0

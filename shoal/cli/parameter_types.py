@@ -6,11 +6,11 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
 from shoal.node.model.times import parse_duration
 from shoal.node.settings import parse_size_in_bytes
 from shoal.scenario.schema import values
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER
 lazy from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
 

@@ -13,15 +13,15 @@ import click
 from shoal.cli.output import json_option, print_error
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.processes import ignore_interrupts
-from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
+from shoal.system.masking.known import known_secrets
 lazy from shoal.judge.verdict import Verdict
-lazy from shoal.machine.own_files import write_unless_edited
 lazy from shoal.report.folder import PAGE, format_json
 lazy from shoal.scenario.files.paths import with_relative_folders
 lazy from shoal.scenario.files.secret_references import with_secret_references
 lazy from shoal.scenario.files.write import scenario_to_yaml
 lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.system.machine.own_files import write_unless_edited
 
 type _Verdict = Verdict  # named directly in a dataclass, it would be imported at once
 

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.cli.results import Report
+from shoal.engines.search.seeds import SeedSearch
 from shoal.node.model.gaps import Gap
 from shoal.report.data_folders import write_damaged_folders
 from shoal.report.folder import write_lines, write_run_folder
@@ -17,8 +18,7 @@ from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
-from shoal.search.seeds import SeedSearch
+from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
 lazy from shoal.report.run_page import run_page_data
 lazy from shoal.web.document import encode_initial_state, page_html
 lazy from shoal.web.runs import RunRecording

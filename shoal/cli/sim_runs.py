@@ -19,8 +19,10 @@ from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
+from shoal.engines.search.detours import with_detour
+from shoal.engines.search.pools.dask_pool import dask_executor
+from shoal.engines.search.seeds import SeedSearch, describe_failed_seed
 from shoal.judge.values import counted
-from shoal.pools.dask_pool import dask_executor
 from shoal.report import reconvergence
 from shoal.report.junit import junit
 from shoal.report.messages import diagram_lines
@@ -32,8 +34,6 @@ from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.validation.needs import stubbed_images
-from shoal.search.detours import with_detour
-from shoal.search.seeds import SeedSearch, describe_failed_seed
 lazy from shoal.web.runs import RunRecording
 
 type _RunRecording = RunRecording  # named directly in a dataclass, it would be imported at once

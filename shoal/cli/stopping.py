@@ -7,14 +7,14 @@ from contextlib import suppress
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import print_next_step
 from shoal.cluster import lifecycle
 from shoal.cluster.directories import existing_cluster_directories, home, is_cleaned_by_age, is_volatile
 from shoal.cluster.record import RECORDING, Cluster, ClusterError, cluster_directory_path, stopped_advice
-from shoal.cluster.simulated.recording import RECORDING_BYTES_MAX
 from shoal.cluster.stored_data import volume_names
+from shoal.engines.simulator.cluster.recording import RECORDING_BYTES_MAX
+from shoal.system.advice.suggestions import suggested_command
 
 VOLUMES_SHOWN_MAX = 10
 

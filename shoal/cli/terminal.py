@@ -13,8 +13,8 @@ from typing import Any, TextIO
 
 import click
 
-from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
+from shoal.system.masking.known import known_secrets
 
 LOG_EVERY_S = 15.0
 _OWN = f"<{os.urandom(8).hex()}>"

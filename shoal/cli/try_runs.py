@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import set_status_line
-from shoal.masking.known import known_secrets
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.masking.known import known_secrets
 from shoal.trial.entry import ProgressLines, ProjectTrial
 
 

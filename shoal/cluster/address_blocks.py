@@ -13,8 +13,8 @@ import socket
 import zlib
 from dataclasses import dataclass
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster.record import BLOCKS_MAX, ETCD_CLIENT_PORT, Cluster, ClusterError, used_address_blocks
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 
 NAMED_BLOCKS = range(1, 200)
 """The blocks that cluster names hash to. Higher blocks are left for temporary clusters."""

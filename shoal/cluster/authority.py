@@ -16,15 +16,15 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.advice.suggestions import suggested_certs_command
 from shoal.cluster.layout import etcd_address, swarm_store_directory
 from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, ClusterError, etcd_member_name
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.machine import durable_files
 from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, CERTIFICATE, KEY
 from shoal.node.edge.tls import x509
 from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, DAY_S, CertificateSubject
 from shoal.node.settings import NODE_NAME
+from shoal.system.advice.suggestions import suggested_certs_command
+from shoal.system.machine import durable_files
 
 CLOCK_BACK_S = 365 * DAY_S
 """Certificates are backdated by this much, in case the clock is set back while a cluster runs."""

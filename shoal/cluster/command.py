@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 import msgspec
 
 from shoal.cluster.record import ClusterError
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 COMMAND_BYTES_MAX = 4096
 WAIT_S_MAX = 3600.0

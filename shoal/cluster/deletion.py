@@ -8,10 +8,10 @@ lazy import asyncio
 
 from shoal.cluster.directories import mountable_directory_of
 from shoal.cluster.record import ClusterError
-from shoal.linux.root_advice import as_root
-lazy from shoal.node.edge.keeper.requests import FileRequestHandlers
+from shoal.system.linux.root_advice import as_root
 lazy from shoal.node.edge.keeper_client.connection import KeeperClient
 lazy from shoal.node.errors import NodeError
+lazy from shoal.node.keeper.requests import FileRequestHandlers
 
 
 def delete_cluster_directory(directory: Path) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from shoal.cluster.errors import ClusterError
 from shoal.cluster.locks import LOCK
-from shoal.machine import xdg
+from shoal.system.machine import xdg
 
 ROOM_MIN_BYTES = 1 << 20
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")

@@ -19,11 +19,11 @@ from typing import IO, Any, cast
 from urllib.parse import urlencode
 
 from shoal.cluster.record import NodeEntry
-from shoal.machine import timeouts
-from shoal.scenario.worlds import engine_api
-from shoal.scenario.worlds.engine_api import EngineApiError as EngineApiError
-from shoal.scenario.worlds.engine_api import response_body_or_raise
-from shoal.scenario.worlds.testbed import Outcome
+from shoal.system.machine import timeouts
+from shoal.testbed import engine_api
+from shoal.testbed.engine_api import EngineApiError as EngineApiError
+from shoal.testbed.engine_api import response_body_or_raise
+from shoal.testbed.interface import Outcome
 
 TIMED_OUT = 504
 """The HTTP status that the client reports when a node does not answer within the client's own timeout."""

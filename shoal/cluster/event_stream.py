@@ -14,13 +14,13 @@ import aiomqtt
 import msgspec
 
 from shoal.cluster.record import Cluster, ClusterError
-from shoal.decoding import prepared
-from shoal.machine import timeouts
 from shoal.node.edge.telemetry.mqtt import AT_LEAST_ONCE
 from shoal.node.edge.telemetry.mqtt_client import check_broker_reachable, client
 from shoal.node.model.telemetry import NodeState, Recent, TelemetryEvent, topic
 from shoal.node.model.times import sortable_timestamp
 from shoal.node.settings import EXPECTED, invalid_value_message
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 START_S = 5.0
 """The timeout for connecting to a broker that may still be starting."""

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from shoal.cluster.processes import MARKER
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 LOG = "supervisor.log"
 _LISTENING = 3

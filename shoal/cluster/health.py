@@ -1,9 +1,9 @@
 """Finds the processes of a running cluster that are down although no fault has asked for it."""
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import etcd_directory, swarm_store_directory
 from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
 from shoal.cluster.record import Cluster, disk_full_message, is_disk_full
+from shoal.system.advice.suggestions import suggested_command
 
 
 def describe_failed_processes(cluster: Cluster) -> list[str]:

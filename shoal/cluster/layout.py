@@ -8,7 +8,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster.processes import describe_port_owner, port_bind_error
 from shoal.cluster.record import (
     AUTHORITY,
@@ -27,6 +26,7 @@ from shoal.cluster.record import (
 )
 from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, LanNeighborAddresses, NodeConfig
 from shoal.scenario.files.node_settings import permitted_settings
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 
 ETCD_MEMBERS = (1, 3, 5)
 """Allowed etcd cluster sizes. An even size tolerates no more failures than the odd one below it."""

@@ -10,7 +10,6 @@ from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager, suppress
 from typing import Literal
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster import stored_data, stored_options
 from shoal.cluster.address_blocks import reserve_address_block, reserve_block_to_resume
 from shoal.cluster.deletion import delete_cluster_directory
@@ -42,14 +41,15 @@ from shoal.cluster.supervisor_client import check_started
 from shoal.cluster.supervisor_client import send_supervisor_command as send_supervisor_command
 from shoal.cluster.supervisor_process import Progress as Progress
 from shoal.cluster.supervisor_process import end_processes, start_supervisor
-from shoal.machine import durable_files
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine import durable_files
 lazy from shoal.cluster.hosts.host import open_host
 lazy from shoal.cluster.live import etcd_binary
 lazy from shoal.cluster.live.address_move import check_can_move
 lazy from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume
 
 LIVE_SUPERVISOR = "shoal.cluster.live.supervisor"
-SIMULATED_SUPERVISOR = "shoal.cluster.simulated.supervisor"
+SIMULATED_SUPERVISOR = "shoal.engines.simulator.cluster.supervisor"
 
 
 def start(options: ClusterOptions, progress: Progress) -> Cluster:

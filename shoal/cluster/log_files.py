@@ -17,8 +17,8 @@ from pathlib import Path
 
 from shoal.cluster import processes
 from shoal.node.config import NodeConfig
-from shoal.node.edge.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from shoal.node.edge.telemetry.log_output import OLDER, STANDARD_OUTPUT
+from shoal.node.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""

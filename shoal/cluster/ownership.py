@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 
 from shoal.cluster.locks import try_command_lock
 from shoal.cluster.record import ClusterTimedOut, cluster_directory_path, make_private_directory
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 
 @contextmanager

@@ -15,8 +15,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.linux import syscalls
-from shoal.machine import timeouts
+from shoal.system.linux import syscalls
+from shoal.system.machine import timeouts
 
 MARKER = "SHOAL_CLUSTER_DIRECTORY"
 """An environment variable that all processes of a cluster inherit, to find them if the record is lost."""

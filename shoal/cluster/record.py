@@ -21,7 +21,6 @@ from typing import Literal
 
 import msgspec
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster import gateway_client
 from shoal.cluster.directories import NAME as NAME
 from shoal.cluster.directories import NODES_MAX as NODES_MAX
@@ -38,12 +37,13 @@ from shoal.cluster.errors import ClusterFromNewerVersion as ClusterFromNewerVers
 from shoal.cluster.errors import ClusterTimedOut as ClusterTimedOut
 from shoal.cluster.locks import is_cluster_directory_locked
 from shoal.cluster.processes import ProcessIdentity, current_boot_id, is_process_alive, is_stopped_by_signal
-from shoal.decoding import prepared
-from shoal.machine import durable_files
 from shoal.node.config import NodeConfig
 from shoal.node.topology import Topology
-from shoal.versions.release import current_release
-from shoal.versions.stored_formats import CLUSTER, UnknownFormat
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.decoding import prepared
+from shoal.system.machine import durable_files
+from shoal.system.versions.release import current_release
+from shoal.system.versions.stored_formats import CLUSTER, UnknownFormat
 
 BLOCKS_MAX = 250
 ETCD_CLIENT_PORT = 2379
@@ -194,7 +194,7 @@ class Cluster(msgspec.Struct, kw_only=True):
 
     @property
     def is_simulated(self) -> bool:
-        """Whether the cluster runs on virtual time (shoal/cluster/simulated)."""
+        """Whether the cluster runs on virtual time (shoal/engines/simulator/cluster)."""
         return is_simulated(self.nodes[0].config)
 
     @property

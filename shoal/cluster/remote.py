@@ -25,11 +25,11 @@ from shoal.cluster.record import (
 )
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
-from shoal.machine import timeouts
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import check_store_tls_handshake
 from shoal.node.errors import NodeError
+from shoal.system.machine import timeouts
 
 NO_BLOCK = -1
 """The address block of a remote cluster, which uses no addresses on this machine."""

@@ -5,9 +5,9 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import etcd_directory, swarm_store_directory
 from shoal.cluster.record import AUTHORITY, Cluster, ClusterError, cluster_directory_path, load
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.kvstore.errors import StoreError
 lazy from shoal.kvstore.sqlite import SqliteJournal
 

@@ -4,13 +4,13 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import asdict, replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster import layout
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.config import ConfigError, NodeConfig
 from shoal.node.topology import Topology
 from shoal.scenario.files.node_settings import has_internet
+from shoal.system.advice.suggestions import suggested_command
 
 FIXED_SETTINGS = (
     *("seed", "layer_store", "icc", "lan_gateway", "default_addr_pool", "default_addr_pool_mask_length"),

@@ -5,7 +5,6 @@ import socket
 from pathlib import Path
 from typing import Any
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.record import (
     Cluster,
     ClusterError,
@@ -13,8 +12,9 @@ from shoal.cluster.record import (
     NodeEntry,
     require_running_cluster,
 )
-from shoal.machine import timeouts
-lazy from shoal.versions.code_digest import code_digest
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine import timeouts
+lazy from shoal.system.versions.code_digest import code_digest
 
 LOG_LINES = 5
 

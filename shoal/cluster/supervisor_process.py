@@ -34,8 +34,8 @@ from shoal.cluster.record import (
 )
 from shoal.cluster.stored_data import has_data
 from shoal.cluster.supervisor_client import check_started, log_tail
-from shoal.machine import timeouts
-from shoal.versions.release import current_release
+from shoal.system.machine import timeouts
+from shoal.system.versions.release import current_release
 lazy from shoal.cluster.live import node_processes
 
 STOP_TIMEOUT_S = 15.0

@@ -5,11 +5,11 @@ import json
 import re
 from dataclasses import dataclass, replace
 
-from shoal.advice.suggestions import docker_env_command
 from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.http.engine_server import Application
+from shoal.system.advice.suggestions import docker_env_command
 
 DOCKER_COMMAND = "Docker-Client/"
 """The prefix of the docker command's User-Agent. Other clients get Docker's error message without a hint."""

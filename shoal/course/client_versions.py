@@ -8,7 +8,12 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from shoal.cluster.live.versions import ProgramVersionUnknown, Version, format_version, read_program_version
+from shoal.cluster.live.program_versions import (
+    ProgramVersionUnknown,
+    Version,
+    format_version,
+    read_program_version,
+)
 
 NEWER_SYNTAX: dict[str, dict[str, Version]] = {
     "docker": {

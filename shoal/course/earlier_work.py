@@ -5,7 +5,7 @@ from shoal.course.students import ANSWERS, STUDENT, parse_key_value_lines
 from shoal.course.submissions import StudentWork
 from shoal.course.values import is_same_value
 from shoal.node.text import decode_text
-from shoal.versions.stored_formats import MARK
+from shoal.system.versions.stored_formats import MARK
 
 ADDED = {"01-pieces": "annex", "04-names": "archive"}
 CHANGED = {"03-ports": "source", "07-macvlan": "own_host"}

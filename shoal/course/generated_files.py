@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from shoal.machine import durable_files
+from shoal.system.machine import durable_files
 
 DIGESTS = ".shoal-sha256"
 """The digest of each file of its folder as Shoal last generated it, in the format of sha256sum(1)."""

@@ -10,7 +10,6 @@ from threading import Event
 
 import msgspec
 
-from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.course.checks import cluster_checks
 from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.checks.program_checks import StudentProgramChecker
@@ -27,22 +26,23 @@ from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grading import grade_images
 from shoal.course.job import GradingJob
 from shoal.course.lab import Condition, Lab, LabError
+from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.compiled.builder import BuildError
+from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
+from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.programs import prepare_programs
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, has_commands, parse_key_value_lines
 from shoal.course.submissions import write_files
-from shoal.guest.kernel.build import kernel_cache_entry
-from shoal.guest.kernel.source import KernelSource
-from shoal.guest.machine import GuestMachine
-from shoal.machine.architecture import why_no_guest_kernel
-from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.programs.compiled.builder import BuildError
-from shoal.maelstrom.programs.compiled.languages import COMPILERS
-from shoal.maelstrom.programs.launcher import StartError
+from shoal.engines.guest.kernel.build import kernel_cache_entry
+from shoal.engines.guest.kernel.source import KernelSource
+from shoal.engines.guest.machine import GuestMachine
+from shoal.engines.simulator.cluster.driver import SimulationDriver
 from shoal.node.errors import Failed, NodeError, TimedOut
 from shoal.node.model.visible import escape_control_characters
+from shoal.system.machine.architecture import why_no_guest_kernel
 
 REAL_TIME = "This program runs in real time. So another run can give another grade."
 LOST_POINTS = "the answer has lost points in the simulation"

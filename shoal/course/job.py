@@ -12,9 +12,9 @@ from shoal.course.lab import Lab
 from shoal.course.loading.lab_files import with_lab_folder
 from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, parse_key_value_lines
-from shoal.machine import timeouts
 from shoal.node.model.visible import escape_control_characters
-from shoal.versions.code_digest import code_digest
+from shoal.system.machine import timeouts
+from shoal.system.versions.code_digest import code_digest
 
 TIME_LIMIT_S = 60.0
 """In real seconds, because virtual time does not pass while a script computes for ever."""

@@ -7,22 +7,22 @@ from typing import Annotated, Literal
 import msgspec
 from msgspec import Meta
 
+from shoal.course.maelstrom import faults, steps
+from shoal.course.maelstrom.settings import NODES_MAX
 from shoal.judge.verdict import MaelstromKind
-from shoal.maelstrom import faults, steps
-from shoal.maelstrom.settings import NODES_MAX
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
+from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import AnyStep, Scenario
-from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Value = str | int | bool
 Measure = Literal[
     "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
 ]
-"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from checks/messages.py."""
+"""The keys of Result.measures (shoal/course/maelstrom/result.py), plus one from checks/messages.py."""
 
 
 class LabError(Exception):

@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.record import LAB_OF_CLUSTER, RECORDING, ClusterError, cluster_directory_path, load
-from shoal.cluster.simulated import lifecycle as launch
-from shoal.cluster.simulated import recording
 from shoal.cluster.stored_data import has_data
+from shoal.engines.simulator.cluster import lifecycle as launch
+from shoal.engines.simulator.cluster import recording
+from shoal.system.advice.suggestions import suggested_command
 
 
 def is_lab_cluster(name: str) -> bool:

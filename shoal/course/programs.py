@@ -4,10 +4,10 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from shoal.course.checks.student_program import prepare_program_invocation
+from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
+from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.students import EXECUTABLE, PROGRAMS
-from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.programs.compiled.languages import COMPILERS
-from shoal.maelstrom.programs.launcher import StartError
 
 COMPILER_MARKS = {"main.go": b"\xff Go buildinf:", "main.rs": b"/rustc/"}
 """What a compiler writes into each executable, by the source file that it turns into a file "main"."""

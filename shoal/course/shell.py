@@ -8,11 +8,11 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from shoal.advice.packages import install_command
 from shoal.cluster.live import compose_binary
 from shoal.course.client_versions import describe_outdated_clients, needed_version
 from shoal.course.lab import LabError
 from shoal.course.students import SCRIPT
+from shoal.system.advice.packages import install_command
 
 PRELUDE = Path(__file__).with_name("prelude.sh")
 VIRTUAL_S_MAX = 600.0

@@ -4,9 +4,9 @@ import hashlib
 import unicodedata
 from collections.abc import Mapping
 
-from shoal.advice.suggestions import STUDENT_FILE
 from shoal.node.text import decode_text
-from shoal.versions.stored_formats import FIRST, MARK, WORKPLACE
+from shoal.system.advice.suggestions import STUDENT_FILE
+from shoal.system.versions.stored_formats import FIRST, MARK, WORKPLACE
 
 SEEDS = 10**9
 ANSWERS = "answers.yaml"

@@ -21,8 +21,8 @@ from shoal.course.archives import (
 )
 from shoal.course.lab import Lab
 from shoal.course.loading.load import LABS
+from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.course.students import ANSWERS, EXECUTABLE, PROGRAMS, SCRIPT, STUDENT, parse_key_value_lines
-from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.node.text import TextDecodeError, decode_text
 
 FILES_MAX = 1000

@@ -11,19 +11,12 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import LAB_OF_CLUSTER, RECORDING, cluster_directory_path, require_running_cluster
 from shoal.cluster.record import load as load_cluster
-from shoal.cluster.simulated import lifecycle as launch
-from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.replay import replay
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.cluster.stored_options import contradiction
-from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import WantedImage
-from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.checks.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.checks.live_checks import with_marks_of_script, without_harm
@@ -38,6 +31,8 @@ from shoal.course.lab import Lab, LabError
 from shoal.course.lab_clusters import is_cluster_of_seed, may_have_work
 from shoal.course.loading.lab_files import STARTER, read_starter_files, with_lab_folder
 from shoal.course.loading.load import LABS, LabFile, find, load, read_text
+from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.programs import prepare_programs
 from shoal.course.students import (
     ANSWERS,
@@ -49,14 +44,19 @@ from shoal.course.students import (
     parse_student_file,
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
-from shoal.machine import durable_files
-from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.programs.launcher import StartError
+from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.engines.live.images.wanted import WantedImage
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.simulator.cluster import lifecycle as launch
+from shoal.engines.simulator.cluster import recording
+from shoal.engines.simulator.cluster.replay import replay
 from shoal.node.text import decode_text
-from shoal.scenario.play.sequence import set_up_and_execute_steps
+from shoal.play.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of
-from shoal.scenario.worlds.testbed import StepFailed, Unsupported
-from shoal.versions.stored_formats import MARK, WORKPLACE, UnknownFormat
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
+from shoal.system.machine import durable_files
+from shoal.system.versions.stored_formats import MARK, WORKPLACE, UnknownFormat
+from shoal.testbed.interface import StepFailed, Unsupported
 
 TEXT = "README.md"
 

@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from shoal.engines.engine import Engine, EngineOptions
-from shoal.engines.simulator import SimulatorEngine
-from shoal.guest.choice import EngineChoice
-lazy from shoal.engines.guest import GuestKernelEngine
+from shoal.engines.guest.choice import EngineChoice
+from shoal.engines.simulator.engine import SimulatorEngine
+lazy from shoal.engines.guest.engine import GuestKernelEngine
 
 
 def create_engine(file: Path, options: EngineOptions, choice: EngineChoice) -> Engine:

@@ -11,20 +11,20 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
-from shoal.guest.choice import EngineChoice
-from shoal.guest.progress import Progress
-from shoal.pools.seed_progress import SeedProgressBoard
+from shoal.engines.guest.choice import EngineChoice
+from shoal.engines.guest.progress import Progress
+from shoal.engines.search.causes import with_cause_from_runs
+from shoal.engines.search.detours import play_past_accepted_failures
+from shoal.engines.search.first_start import with_control_on_installed_system
+from shoal.engines.search.pools.seed_progress import SeedProgressBoard
+from shoal.play.faults.chaos import generate_scenario_for_seed
+from shoal.play.faults.fork import remove_faults_after_times
+from shoal.play.log import Emit
 from shoal.report.data_folders import FolderCopy
-from shoal.scenario.faults.chaos import generate_scenario_for_seed
-from shoal.scenario.faults.fork import remove_faults_after_times
-from shoal.scenario.play.log import Emit
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import FaultSelection
-from shoal.search.causes import with_cause_from_runs
-from shoal.search.detours import play_past_accepted_failures
-from shoal.search.first_start import with_control_on_installed_system
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.web.runs import RunRecording
 
 

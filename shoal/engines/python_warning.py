@@ -9,15 +9,15 @@ from typing import Any
 
 import msgspec
 
-from shoal.advice import borrowed_packages
 from shoal.node.runtime import catalogue
 from shoal.scenario.files.node_settings import has_internet
+from shoal.scenario.schema.declared import all_programs, is_python
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.variables import variable_values_for_seed
+from shoal.system.advice import borrowed_packages
 lazy from shoal.cluster.record import load
-lazy from shoal.cluster.testbed.compose_files import run_compose_config
-lazy from shoal.cluster.testbed.images.builds import needs_of_build
+lazy from shoal.engines.live.compose_files import run_compose_config
+lazy from shoal.engines.live.images.builds import needs_of_build
 
 CACHED_MAX = 256
 

@@ -18,8 +18,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
 from shoal.judge.history import OPERATIONS_MAX, Call, History, Outcome
+from shoal.system.decoding import prepared
 
 Line = tuple[float, str, str]
 """A line of output: its time in seconds, the container's name, and the text."""

@@ -16,7 +16,7 @@ from typing import Any, Literal
 import msgspec
 
 from shoal.judge.history import Operation
-from shoal.masking.known import known_secrets
+from shoal.system.masking.known import known_secrets
 
 MESSAGES_MAX = 10
 """The maximum number of messages in ``str(verdict)``. ``findings`` has them all."""

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
-from shoal.masking.known import known_secrets
 from shoal.scenario.results.causes import damaging_crash_of
 from shoal.scenario.results.result import Result
+from shoal.system.masking.known import known_secrets
 
 START_S = 5.0
 """How long after the return of a host its containers may start."""

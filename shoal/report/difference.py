@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from itertools import zip_longest
 
 from shoal.judge.verdict import Line
-from shoal.machine.installation import manual_page
+from shoal.system.machine.installation import manual_page
 
 LENGTH_MAX = 200
 """How many characters of a line are shown."""

@@ -8,14 +8,14 @@ from urllib.parse import quote
 
 import msgspec
 
-from shoal.masking.known import known_secrets
 from shoal.node.model.visible import escape_control_characters
+from shoal.play.workload.kept import export_for_jepsen
 from shoal.report.summary import format_timed_event, summary
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.workload.kept import export_for_jepsen
-from shoal.scenario.worlds.transcript import ContainerOutput
+from shoal.system.masking.known import known_secrets
+from shoal.testbed.transcript import ContainerOutput
 
 PAGE = "report.html"
 

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from shoal.masking.known import known_secrets
 from shoal.report.summary import engine_choice_lines
 from shoal.scenario.results.outcomes import COMES_BACK, SWARM_RECOVERS
 from shoal.scenario.results.result import Result
+from shoal.system.masking.known import known_secrets
 
 Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from html import escape
 from pathlib import Path
 
-from shoal.masking.known import known_secrets
+from shoal.system.masking.known import known_secrets
 
 VOID = frozenset({"meta", "link", "br", "hr", "line", "rect", "circle", "path"})
 """Elements without an end tag; those of SVG close themselves."""

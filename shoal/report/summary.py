@@ -4,16 +4,15 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from shoal.advice.suggestions import real_programs_switch
 from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
+from shoal.play.checks.started import has_user_programs_under_test
 from shoal.report import messages
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import table_lines
-from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
@@ -22,6 +21,7 @@ from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, Sampl
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
+from shoal.system.advice.suggestions import real_programs_switch
 
 STORY_LINES = 15
 """Events to show before a failure."""

@@ -14,14 +14,14 @@ from shoal.judge import Finding, Operation
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.isolation.anomalies import describe_client_and_time, describe_transaction_steps
 from shoal.judge.isolation.plain_names import readable_anomaly_name
-from shoal.scenario.models.base import TRANSACTION
-from shoal.scenario.observers.leaders import LEADERS
-from shoal.scenario.observers.senders import describe_busiest
+from shoal.play.checks.leaders import LEADERS
+from shoal.play.observers.senders import describe_busiest
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.roles import PRIMARY, listed_candidates
+from shoal.scenario.workload_models.base import TRANSACTION
 
 type Mark = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
 type Point = tuple[float, float | None, Mark, str, str, str]

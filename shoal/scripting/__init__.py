@@ -6,13 +6,13 @@ during a call.
 """
 
 from shoal.judge.verdict import Undecided
-from shoal.machine.descriptor_limit import raise_open_file_limit
-from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.container import Container
+from shoal.scripting.entry import live, play, simulated
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused
 from shoal.scripting.swarm import Swarm
-from shoal.scripting.worlds import live, play, simulated
+from shoal.system.machine.descriptor_limit import raise_open_file_limit
+from shoal.testbed.interface import Outcome
 
 __all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
 

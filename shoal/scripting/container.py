@@ -4,14 +4,14 @@ import shlex
 from functools import partial
 from typing import Any
 
-from shoal.scenario.docker.client import PATHS
-from shoal.scenario.docker.commands import last_line
-from shoal.scenario.observers.recovery import MAY_NOT_PING, NO_PING
+from shoal.docker.deployment.client import PATHS
+from shoal.docker.deployment.commands import last_line
+from shoal.play.checks.convergence import MAY_NOT_PING, NO_PING
 from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, StartStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Outcome
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused, ScriptSession
+from shoal.testbed.interface import Outcome
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from shoal.judge.verdict import Line, Undecided
-from shoal.scenario.worlds.transcript import ContainerOutput
+from shoal.testbed.transcript import ContainerOutput
 
 
 class LogLine(NamedTuple):

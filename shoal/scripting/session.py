@@ -15,26 +15,25 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.docker.compose.replicas import expand_replicas_in_step, replicas_of
+from shoal.docker.deployment.client import error_message, ok
+from shoal.docker.deployment.commands import NO_RESULT
 from shoal.engines.python_warning import ScriptWarner
+from shoal.engines.simulator.kernel.runtime import require_jail_support
 from shoal.judge.verdict import Undecided, Verdict
-from shoal.machine import timeouts
 from shoal.node.errors import NodeError
 from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
-from shoal.scenario.compose.replicas import expand_replicas_in_step, replicas_of
-from shoal.scenario.docker.client import error_message, ok
-from shoal.scenario.docker.commands import NO_RESULT
+from shoal.play.background import is_background_step
+from shoal.play.run import Run
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
 from shoal.scenario.files.paths import with_absolute_folders
-from shoal.scenario.play.background import is_background_step
-from shoal.scenario.play.run import Run
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
+from shoal.scenario.schema.declared import all_programs, is_python
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.scenario.schema.model import AnyStep
-from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.roles import roles_of, step_role_problems
 from shoal.scenario.schema.site_members import site_names, steps_for_hosts, takes_sites
 from shoal.scenario.schema.targets import are_simultaneous, has_several_targets, split_by_target
@@ -42,11 +41,12 @@ from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import step_problems
 from shoal.scenario.validation.needs import EngineFeature, simulator_problems, unmet_engine_requirements
 from shoal.scenario.validation.problems import expectation_problems, nodes_named_in_step
-from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
-from shoal.scenario.worlds.testbed import Testbed, Unsupported
-from shoal.scenario.worlds.transcript import ContainerOutput
 from shoal.scripting.logs import LogLine, ScriptLogReader, log_lines
-from shoal.simulator.kernel.runtime import require_jail_support
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
+from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
+from shoal.testbed.interface import Testbed, Unsupported
+from shoal.testbed.transcript import ContainerOutput
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""
@@ -55,7 +55,7 @@ POLL_S = 0.1
 SPREAD_S, SPREAD_POLL_S = 1.0, 0.005
 """Timeout and polling interval while waiting for the other hosts to learn of a new network."""
 PROPAGATION_S = 0.25
-"""After this time, hosts without faults know where a new container is (shoal/simulator/latencies.py)."""
+"""After this time, hosts without faults know where a new container is (simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """A time offset that is smaller than the resolution of log timestamps."""
 STORAGE = re.compile(r"^(/v[\d.]+)?/(volumes|images|secrets|configs)/")

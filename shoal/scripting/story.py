@@ -11,8 +11,8 @@ from collections import Counter
 from collections.abc import Iterable
 from itertools import groupby
 
-from shoal.masking.known import known_secrets
 from shoal.scripting.logs import LogLine
+from shoal.system.masking.known import known_secrets
 
 SCRIPT = "test"
 """The label of the script's own actions."""

@@ -4,18 +4,17 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner, read_model
-from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.databases.clients.preparation import prepare_stores
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.compose.replicas import expand_replica_names, replicas_of
+from shoal.docker.deployment.set_up import set_up
+from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner, read_model
+from shoal.engines.live.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.compose.replicas import expand_replica_names, replicas_of
-from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.traffic import CLIENTS_MAX, traffic_problems
-from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 from shoal.scripting.container import Container
 from shoal.scripting.session import (
     Refused,
@@ -24,6 +23,7 @@ from shoal.scripting.session import (
     raise_first_validation_error,
 )
 from shoal.scripting.workload import Workload
+from shoal.testbed.interface import StepFailed, Unsupported
 
 __tracebackhide__ = True
 """pytest shows the line of the test that failed, not the lines of this module."""

@@ -9,10 +9,10 @@ from typing import Any
 from msgspec import structs
 
 from shoal.judge.verdict import Verdict
+from shoal.play.workload.clients import WorkloadRunner as Clients
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.clients import WorkloadRunner as Clients
 from shoal.scripting.session import ScriptSession
 from shoal.scripting.unread_failures import UNREAD
 

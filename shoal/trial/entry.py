@@ -7,13 +7,13 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.compose.runner import (
+from shoal.engines.live.compose.runner import (
     ComposeProgressLogger,
     project_env_var_assignments,
 )
-from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
+from shoal.engines.live.compose_files import find_compose_files, locate_project
 from shoal.engines.python_warning import warn_in_command
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.testbed.interface import Unsupported
 from shoal.trial.live.discovery import find_project
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.live.own_servers import require_published_ports_free

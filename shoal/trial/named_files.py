@@ -12,9 +12,9 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from shoal.masking.files import CannotMask, mask_file
-from shoal.masking.known import known_secrets
 from shoal.node.text import without_terminal_codes
+from shoal.system.masking.files import CannotMask, mask_file
+from shoal.system.masking.known import known_secrets
 
 RUN_BYTES_MAX, RECENT_BYTES_MAX, KEPT_BYTES_MAX = 32 << 20, 128 << 20, 256 << 20
 """The limits for one run, for the runs that may yet be quoted, and for those that are."""

@@ -7,9 +7,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from shoal.docker.compose.deploy import restart_policy
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.node.chaos.durations import span
-from shoal.scenario.compose.deploy import restart_policy
-from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema import model
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import NotTested

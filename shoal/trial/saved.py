@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.judge.verdict import Finding
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import SETTLE_S
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, SavedFinding
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.system.advice.suggestions import suggested_command
+from shoal.testbed.interface import Unsupported
 from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.labels import for_display
 from shoal.trial.options import TryCommandOptions

@@ -16,7 +16,7 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.overview import Overview
-from shoal.scenario.worlds.packets import FRAME_BYTES
+from shoal.testbed.packets import FRAME_BYTES
 from shoal.web.durations import record_call_durations
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.load import Sampling

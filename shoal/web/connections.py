@@ -17,7 +17,7 @@ from shoal.node.model.capture import Outer
 from shoal.node.swarm.address_book import LAN
 from shoal.node.topology import REAL_MACHINE
 from shoal.node.wire import ip, ipv4
-from shoal.scenario.worlds.packets import describe_layers
+from shoal.testbed.packets import describe_layers
 from shoal.web.calls import EPHEMERAL_FROM
 from shoal.web.journal import ClusterEventJournal
 

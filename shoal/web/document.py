@@ -14,9 +14,9 @@ from typing import Any
 import msgspec
 
 from shoal.cluster.capture.packets import MEANINGS
-from shoal.masking.known import known_secrets
 from shoal.node.datapath.drops import DropReason
 from shoal.report.markup import SafeHtml, document, tag
+from shoal.system.masking.known import known_secrets
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.walks import pcapng_file_header
 

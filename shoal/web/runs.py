@@ -7,6 +7,8 @@ import math
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 
+from shoal.engines.simulator.play import play_with_observer
+from shoal.engines.simulator.world import World
 from shoal.node.agent import Agent
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
@@ -15,10 +17,8 @@ from shoal.report.data_folders import FolderCopy
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput, planned_duration_of
-from shoal.scenario.worlds.testbed import Testbed
-from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
-from shoal.simulator.play import play_with_observer
-from shoal.simulator.world import World
+from shoal.testbed.interface import Testbed
+from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder

@@ -19,9 +19,9 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from shoal.cluster.record import ClusterError
-from shoal.decoding import prepared
 from shoal.node.edge.http.access_control import SILENT
 from shoal.node.errors import NodeError
+from shoal.system.decoding import prepared
 from shoal.web import document
 from shoal.web.journal import Record
 from shoal.web.sources import PageDataSource

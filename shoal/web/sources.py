@@ -5,14 +5,14 @@ from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.record import ClusterError
 from shoal.node.config import NodeConfig
+from shoal.system.advice.suggestions import suggested_command
 from shoal.web.actions import PageCommandRunner
 from shoal.web.collector import ClusterPoller
 from shoal.web.journal import KEPT_S, ClusterEventJournal
+lazy from shoal.play.faults.fork import remove_faults_after_times
 lazy from shoal.report.run_page import run_page_data
-lazy from shoal.scenario.faults.fork import remove_faults_after_times
 lazy from shoal.scenario.schema.model import Scenario
 lazy from shoal.web.runs import record_simulation
 

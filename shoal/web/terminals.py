@@ -16,10 +16,10 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from shoal.cluster.engine_client import environment_without_own_engine
-from shoal.decoding import prepared
-from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
 from shoal.node.edge.oci.streams import read_pipe_chunks, write_input
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 TYPE_S = 10.0
 """The timeout for writing input to a full pty. When it expires, the terminal is closed."""

@@ -14,7 +14,7 @@ from shoal.cluster.capture.paths import PathBuilder
 from shoal.node.model.capture import CapturedFrames
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.wire import ethernet, ipv4, show, tcp
-from shoal.scenario.worlds.packets import describe_layers
+from shoal.testbed.packets import describe_layers
 from shoal.web.calls import record_tcp_connection
 from shoal.web.connections import VERBS, ConnectionDescriber, Summary
 from shoal.web.journal import ClusterEventJournal

@@ -1,4 +1,4 @@
-"""Every type reaches msgspec through shoal/decoding.py, without which two threads can crash a process."""
+"""Every type reaches msgspec through system/decoding.py, without which two threads can crash a process."""
 
 import ast
 import re
@@ -24,7 +24,7 @@ def test_every_decoded_type_is_prepared() -> None:
         f"{path.relative_to(ROOT)}:{kind.lineno}"
         for package in ("shoal", "node", "kvstore")
         for path in (ROOT / package).rglob("*.py")
-        if path != ROOT / "shoal/decoding.py" and TAKES_A_TYPE.search(text := path.read_text())
+        if path != ROOT / "shoal/system/decoding.py" and TAKES_A_TYPE.search(text := path.read_text())
         for kind in unprepared_types(ast.parse(text))
     ]
-    assert found == [], "write prepared(TYPE), of shoal/decoding.py"
+    assert found == [], "write prepared(TYPE), of shoal/system/decoding.py"

@@ -30,13 +30,13 @@ BAD_IMPORTS = {
     },
     "trial": {"shoal/trial/judge/bad.py": "import shoal.trial.stage.stage"},
     "trial-entry": {"shoal/cli/bad.py": "import shoal.trial.runner"},
-    "shim": {"shoal/simulator/worse.py": "import shoal.simulator.shim.threads"},
-    "shim-alone": {"shoal/simulator/shim/bad.py": "import shoal.node.errors"},
-    "live": {"shoal/cluster/live/bad.py": "import shoal.simulator.loop"},
+    "shim": {"shoal/engines/simulator/worse.py": "import shoal.engines.simulator.shim.threads"},
+    "shim-alone": {"shoal/engines/simulator/shim/bad.py": "import shoal.node.errors"},
+    "live": {"shoal/cluster/live/bad.py": "import shoal.engines.simulator.loop"},
     "circles": {"node/stack/udp.py": "import shoal.node.stack.icmp"},  # which imports it, below
     "worlds": {
-        "node/edge/bad.py": "import shoal.simulator.loop",
-        "shoal/simulator/bad.py": "import shoal.node.edge",
+        "node/edge/bad.py": "import shoal.engines.simulator.loop",
+        "shoal/engines/simulator/bad.py": "import shoal.node.edge",
     },
     "drivers": {"node/drivers/null.py": "import shoal.node.drivers.bridge"},
     "synchronous": {"node/datapath/bad.py": "import asyncio", "node/dns/bad.py": "from asyncio import Queue"},

@@ -48,7 +48,7 @@ def test_one_place_makes_all_suggestions() -> None:
         for text in spoken(ast.parse(path.read_text()))
         for command in A_COMMAND.finditer(text)
     }
-    assert found == set(ALLOWED), "write suggested(WORDS, CLUSTER) of shoal/advice/suggestions.py"
+    assert found == set(ALLOWED), "write suggested(WORDS, CLUSTER) of shoal/system/advice/suggestions.py"
 
 
 def without_cluster(tree: ast.AST) -> Iterator[str]:
@@ -102,7 +102,9 @@ def test_one_place_words_the_advice_that_the_console_cannot_follow() -> None:
         if any(map(impossible.search, spoken(WithoutRootAdvice().visit(ast.parse(path.read_text())))))
     }
     found |= {str(path) for path in ROOT.glob("labs/*/text.md") if "sudo " in path.read_text()}
-    assert found == {"shoal/linux/root_advice.py", "shoal/advice/packages.py"}, "use one of these two"
+    assert found == {"shoal/system/linux/root_advice.py", "shoal/system/advice/packages.py"}, (
+        "use one of these two"
+    )
 
 
 def test_messages_name_pages_by_their_installed_path() -> None:

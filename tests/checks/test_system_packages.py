@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from requirements.system import BARE, NEEDED_FOR, command_for
-from shoal.advice.packages import PROGRAMS, LinuxDistribution, install_command
+from shoal.system.advice.packages import PROGRAMS, LinuxDistribution, install_command
 from tests.support import readme
 from tests.support.sources import ROOT
 from tests.support.waiting import TIMEOUT_S

@@ -23,13 +23,13 @@ FIXED = {
         "node/programs/",
         "node/networks/name_server.py FORWARD_S",
         "node/internet/gateway.py CONNECT_S",
-        "shoal/maelstrom/containers/carrier.py",
+        "shoal/course/maelstrom/containers/carrier.py",
     ),
     "it is part of an experiment": (
         "shoal/trial/procedures/outages.py HANG_S",
-        "shoal/scenario/play/sequence.py COMMAND_S",
-        "shoal/scenario/ready/connection.py GRACE_S",
-        "shoal/scenario/ready/drivers/zookeeper.py SESSION_S",
+        "shoal/play/sequence.py COMMAND_S",
+        "shoal/databases/clients/connection.py GRACE_S",
+        "shoal/databases/drivers/zookeeper.py SESSION_S",
     ),
     "the work goes on after it": (
         "kvstore/group_commit.py WAIT_S_MAX",
@@ -44,11 +44,11 @@ FIXED = {
         "shoal/cluster/capture/live.py ROUND_S",
         "shoal/cluster/folder_sync/server.py REST_S",
         "shoal/cluster/hosts/standalone.py ECHO_S",
-        "shoal/cluster/testbed/interrupts.py INSIST_S",
+        "shoal/engines/live/interrupts.py INSIST_S",
         "shoal/course/teacher/isolation.py STOP_S",
         "shoal/course/script/in_guest.py END_OF_INPUT_S",
-        "shoal/pools/process_pool.py PROGRESS_S",
-        "shoal/simulator/shim/threads/scheduler.py TICK_S",
+        "shoal/engines/search/pools/process_pool.py PROGRESS_S",
+        "shoal/engines/simulator/shim/threads/scheduler.py TICK_S",
         "shoal/web/server.py 0.1",
         "shoal/web/terminals.py KEY_S",
     ),
@@ -93,5 +93,5 @@ def test_own_timeouts_follow_the_factor() -> None:
     }
     listed = tuple(place for places in FIXED.values() for place in places)
     new = sorted(place for place in found if not place.startswith(listed))
-    assert not new, f"use shoal.machine.timeouts, or add to FIXED: {', '.join(new)}"
+    assert not new, f"use shoal.system.machine.timeouts, or add to FIXED: {', '.join(new)}"
     assert not [place for place in listed if not any(each.startswith(place) for each in found)]

@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from shoal.engines.simulator.transport import Transport
 from shoal.node.chaos.control import RpcDroppedByFault
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.interfaces import ControlRpcTransport, NodeCutOff, NodeUnreachable
-from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
 from tests.support.waiting import TIMEOUT_S

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from shoal.engines.simulator.event_log import EventLog
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
@@ -19,7 +20,6 @@ from shoal.node.edge.telemetry.log_output import LogLineWriter
 from shoal.node.edge.telemetry.mqtt import MqttTelemetryPublisher
 from shoal.node.interfaces import Telemetry
 from shoal.node.model.telemetry import TelemetryEvent
-from shoal.simulator.event_log import EventLog
 from tests.support.real_broker import running_broker, subscribed
 from tests.support.rpc_nodes import Told
 from tests.support.waiting import TIMEOUT_S

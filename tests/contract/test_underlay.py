@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from shoal.engines.simulator.transport import Transport
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel, Underlay
-from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.waiting import TIMEOUT_S
 

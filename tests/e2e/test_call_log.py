@@ -7,10 +7,10 @@ import pytest
 
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.follower import CallFollower
-from shoal.cluster.testbed.play import temporary_cluster
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.docker.set_up import set_up
+from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.set_up import set_up
+from shoal.engines.live.play import temporary_cluster
+from shoal.engines.live.testbed import LiveTestbed
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.call_fault_steps import AnswerStep, HoldReplyStep, LoseReplyStep, LoseRequestStep
 from shoal.scenario.schema.injections import fault_injection_requests

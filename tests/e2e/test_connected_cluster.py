@@ -19,9 +19,9 @@ from shoal.cluster.hosts.host import open_host
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.processes import send_signal, wait_for_exit
 from shoal.cluster.record import ClusterError, require_running_cluster
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.play import play
 from shoal.scenario.files.load import load
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.testbed.interface import Unsupported
 from tests.support.connected import connected_to
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal

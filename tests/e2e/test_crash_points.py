@@ -11,7 +11,7 @@ import yaml
 import shoal
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.play import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S
 

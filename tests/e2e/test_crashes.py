@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.play import play
 from shoal.scenario.files.load import parse
 
 PLANT = """\

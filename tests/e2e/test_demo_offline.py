@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.advice.packages import install_command
-from shoal.node.edge.builtin_images.programs import find_installed_program
+from shoal.node.builtin_images.programs import find_installed_program
+from shoal.system.advice.packages import install_command
 
 NETWORK = """
 set -e

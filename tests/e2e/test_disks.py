@@ -15,9 +15,9 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import require_running_cluster
-from shoal.cluster.testbed.disks import LiveDiskFaultInjector
-from shoal.cluster.testbed.play import play
-from shoal.node.edge.keeper.disk import status
+from shoal.engines.live.disks import LiveDiskFaultInjector
+from shoal.engines.live.play import play
+from shoal.node.keeper.disk import status
 from shoal.scenario.files.load import load
 from tests.support import full_disk
 from tests.support.connected import connected_to

@@ -9,9 +9,9 @@ import pytest
 
 import shoal
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose.runner import ComposeWarning
-from shoal.cluster.testbed.compose.warnings import parse_compose_warnings
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.compose.runner import ComposeWarning
+from shoal.engines.live.compose.warnings import parse_compose_warnings
+from shoal.engines.live.play import play
 from shoal.node.edge.telemetry.output_journal import JOURNALS
 from shoal.scenario.files.load import parse
 from tests.support.waiting import wait_until

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.guest.processor import can_hide_random_instructions
+from shoal.engines.guest.processor import can_hide_random_instructions
 from tests.e2e.gallery_images import KEEPALIVED, PATRONI, images, keepalived, mongodb, saved
 from tests.node.images.terminal import Terminal
 

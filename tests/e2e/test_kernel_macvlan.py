@@ -15,6 +15,9 @@ from pathlib import Path
 
 import pytest
 
+from shoal.engines.simulator.event_log import EventLog
+from shoal.engines.simulator.transport import Transport
+from shoal.engines.simulator.world import World
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.config import CABLE_PORT, NodeConfig
@@ -25,12 +28,9 @@ from shoal.node.edge.sockets.underlay import UdpUnderlay
 from shoal.node.interfaces import Channel
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator.event_log import EventLog
-from shoal.simulator.transport import Transport
-from shoal.simulator.world import World
 from tests.e2e.test_kernel_vxlan import finish_checksums, ip
 from tests.node.stack.kernel_peer import KernelPeer
-from tests.shoal.simulator.play import macvlan, play, reaches, start
+from tests.shoal.engines.simulator.play import macvlan, play, reaches, start
 from tests.support.waiting import TIMEOUT_S
 
 OUR_UNDERLAY, KERNEL_UNDERLAY = "10.232.0.1", "10.232.0.2"

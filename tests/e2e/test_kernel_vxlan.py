@@ -18,6 +18,8 @@ from pathlib import Path
 
 import pytest
 
+from shoal.engines.simulator.event_log import EventLog
+from shoal.engines.simulator.transport import Transport
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
@@ -29,8 +31,6 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.stack.echo import EchoReply
 from shoal.node.wire import ethernet, icmp, ipv4, vxlan
-from shoal.simulator.event_log import EventLog
-from shoal.simulator.transport import Transport
 from tests.node.stack.kernel_peer import KernelPeer
 from tests.support.super_frames import HEADERS, TWO, on_a_wire, whole
 from tests.support.waiting import TIMEOUT_S

@@ -97,7 +97,7 @@ def test_the_cause_is_named_where_calls_cannot_be_watched(sh):
     """As in WSL, another program has the only seccomp listener."""
     (sh.folder / "base.tar").write_bytes(busybox())
     (sh.folder / "supervised.py").write_text("""import subprocess, sys
-from shoal.linux import held_syncs, seccomp, syscalls
+from shoal.system.linux import held_syncs, seccomp, syscalls
 syscalls.set_no_new_privs()
 held_syncs.add_listener(seccomp.build_user_notification_filter({}))
 subprocess.run(["sh", "-c", sys.argv[1]])""")

@@ -9,19 +9,19 @@ from scapy.utils import RawPcapNgReader
 
 from shoal.cli.main import shoal
 from shoal.cluster.record import Cluster
+from shoal.course.maelstrom.containers.launcher import ContainerLauncher
 from shoal.judge.verdict import Finding, Verdict
-from shoal.maelstrom.containers.launcher import ContainerLauncher
 from tests.e2e.conftest import Docker
 from tests.e2e.test_shoal_capture import Shoal, end
 
-PROGRAMS = Path(__file__).parents[1] / "shoal/maelstrom/programs"
+PROGRAMS = Path(__file__).parents[1] / "shoal/course/maelstrom/programs"
 
 
 @pytest.mark.long
 def test_nodes_in_containers_gossip_over_the_overlay_and_through_its_faults(
     cluster: Cluster, real: Docker, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("shoal.maelstrom.run.REST_S", 2.0)
+    monkeypatch.setattr("shoal.course.maelstrom.run.REST_S", 2.0)
     path = tmp_path / "gossip.pcapng"
     capture = Shoal(cluster.name).capture(path, "all", "udp", "port", "7000")
     line = f"-w broadcast --bin {PROGRAMS}/gossip.py --node-count 3 --time-limit 5 --rate 20 --in-containers"
@@ -69,7 +69,7 @@ def test_a_crash_in_a_host_fails_the_run(
 ) -> None:
     crashed = Verdict((Finding("crash", "a bug of Shoal in node-1", 0.0),))
     monkeypatch.setattr(
-        "shoal.cluster.testbed.crash_logs.NodeCrashLogScanner.verdict_for_new_crashes",
+        "shoal.engines.live.crash_logs.NodeCrashLogScanner.verdict_for_new_crashes",
         lambda self, start: crashed,
     )
     line = f"-w echo --bin {PROGRAMS}/echo.py --node-count 1 --time-limit 1 --rate 20 --in-containers"

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.maelstrom.containers import carrier
-from shoal.node.edge.builtin_images.interpreter import probe_interpreter
+from shoal.course.maelstrom.containers import carrier
+from shoal.node.builtin_images.interpreter import probe_interpreter
 from shoal.trial.stage.plugins import inside
 from shoal.trial.stage.plugins.link import temporary_plugin_link
 from tests.support import conda

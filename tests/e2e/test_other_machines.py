@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.shoal.course.handing_in import GRADE, answer, hand_in
-from tests.shoal.maelstrom.runs import PROGRAMS
+from tests.shoal.course.maelstrom.runs import PROGRAMS
 from tests.tools.machines import on
 
 pytestmark = pytest.mark.long

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd_data import data_directory_version
-from shoal.cluster.live.versions import read_program_version
+from shoal.cluster.live.program_versions import read_program_version
 from shoal.cluster.record import require_running_cluster
 from tests.support import debian
 from tests.support.real_etcd import etcdctl, running_etcd
@@ -60,7 +60,7 @@ def test_the_ready_clients_work_with_their_oldest_drivers(tmp_path, monkeypatch)
     subprocess.run([*install, *oldest], check=True)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     systems = "mariadb or mongodb or mysql or nats or postgres or redis or zookeeper"
-    passes("tests/shoal/scenario/ready/test_ready_servers.py", "-k", systems)
+    passes("tests/shoal/databases/test_ready_servers.py", "-k", systems)
 
 
 @pytest.mark.parametrize(("suite", "version"), [("bookworm", (3, 4)), ("trixie", (3, 5))])

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.ownership import reserve_temporary_cluster_name
-from shoal.simulator.kernel import folders
+from shoal.engines.simulator.kernel import folders
 from tests.support.terminal import terminal
 
 ELSEWHERE = "unshare --map-current-user --pid --fork --mount-proc"
 NEW_FOLDER = """
 import pathlib, sys
-from shoal.simulator.kernel import folders
+from shoal.engines.simulator.kernel import folders
 folders.MEMORY = pathlib.Path(sys.argv[1])
 print(folders.create_locked_temp_folder())
 """

@@ -18,7 +18,7 @@ import pytest
 
 from shoal.cli.tour.guide import QUESTION
 from shoal.cluster.processes import port_bind_error
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
+from shoal.node.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from tests.checks.markdown import text_at
 from tests.e2e.in_order import check_order
 from tests.support.readme import KV_PAGE

@@ -13,13 +13,13 @@ import pytest
 from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.processes import find_cluster_processes, is_stopped_by_signal, send_signal
 from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_running_cluster
-from shoal.cluster.testbed import play as live
-from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.engines.live import play as live
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.simulator import play as simulated
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.scenario.files.load import load, parse
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.simulator import play as simulated
+from shoal.testbed.interface import Unsupported
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal
 

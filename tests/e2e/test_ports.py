@@ -12,7 +12,7 @@ import pytest
 
 from shoal.cli.commands.status import format_published_port_lines, gather_status
 from shoal.cluster.record import Cluster
-from shoal.machine.descriptor_limit import raise_open_file_limit
+from shoal.system.machine.descriptor_limit import raise_open_file_limit
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S, wait_until
 

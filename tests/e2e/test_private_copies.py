@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.guest.archives.closed_folders import pack_mounted_files
-from shoal.guest.archives.mounts import GuestMountMapper
-from shoal.node.edge.keeper.user_ids import FIRST_ID
+from shoal.engines.guest.archives.closed_folders import pack_mounted_files
+from shoal.engines.guest.archives.mounts import GuestMountMapper
+from shoal.node.keeper.user_ids import FIRST_ID
 from tests.node.images.terminal import Terminal
 
 pytestmark = pytest.mark.usefixtures("crun", "docker_cli", "further_ids")

@@ -12,7 +12,7 @@ import pytest
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, kill_pause_or_resume_node, restart, start
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.linux.syscalls import join_session_keyring
+from shoal.system.linux.syscalls import join_session_keyring
 from tests.e2e.conftest import Docker, Done
 from tests.support.session import need_command
 from tests.support.waiting import wait_until

@@ -13,7 +13,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, restart, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
+from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long

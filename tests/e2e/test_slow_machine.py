@@ -10,14 +10,14 @@ from shoal.cluster.connections import connect_store
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, kill_pause_or_resume_node, start
 from shoal.cluster.processes import send_signal
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.machine import timeouts
+from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.api.app import error_response
 from shoal.node.edge.keeper_client import start as keeper_start
 from shoal.node.edge.oci.runtime import CrunRuntime
 from shoal.node.errors import TimedOut
 from shoal.node.runtime import catalogue
 from shoal.node.state import keys
+from shoal.system.machine import timeouts
 from tests.support.waiting import TIMEOUT_S
 
 SLOW_JOIN = """

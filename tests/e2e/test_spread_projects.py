@@ -4,8 +4,8 @@ import pytest
 
 import shoal
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose.runner import ComposeWarning, read_model
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.compose.runner import ComposeWarning, read_model
+from shoal.engines.live.play import play
 from shoal.scenario.files.load import load, parse
 from tests.support.spread_project import write_spread_project
 

@@ -15,7 +15,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
-from shoal.cluster.testbed import play
+from shoal.engines.live import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S, wait_until
 

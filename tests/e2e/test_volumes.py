@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.engine_client import EngineApiError, EngineClient
-from shoal.node.edge.builtin_images.machine import PROGRAM_FOLDERS
+from shoal.node.builtin_images.machine import PROGRAM_FOLDERS
 from tests.e2e.conftest import Docker
 
 pytestmark = pytest.mark.long

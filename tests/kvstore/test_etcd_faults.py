@@ -15,7 +15,7 @@ from shoal.kvstore.errors import StoreFull, StoreUnavailable, WriteOutcomeUnknow
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
 from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
-from shoal.machine.timeouts import now
+from shoal.system.machine.timeouts import now
 from tests.support.real_etcd import free_ports, pause, resume, running_etcd
 from tests.support.waiting import TIMEOUT_S
 

@@ -2,11 +2,11 @@
 
 import asyncio
 
+from shoal.engines.simulator import loop
 from shoal.kvstore.errors import WriteOutcomeUnknown
 from shoal.kvstore.group_commit import TransactionBatcher
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Put, Transaction, absent
-from shoal.simulator import loop
 
 
 def claim(key: str) -> Transaction:

@@ -117,7 +117,7 @@ def place():
 @pytest.fixture
 def layers(place, namespaces):
     """The folder of the last release's layers, under the name that it has for this user."""
-    from shoal.node.edge.keeper import user_ids
+    from shoal.node.keeper import user_ids
 
     if not shutil.which("crun"):
         pytest.skip("the command crun is missing: install the package crun")

@@ -13,10 +13,10 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.replay import replay
 from shoal.course.checks.cluster_checks import initial_cluster_state
 from shoal.course.loading import load
+from shoal.engines.simulator.cluster import recording
+from shoal.engines.simulator.cluster.replay import replay
 from shoal.node.api.http import Response
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 

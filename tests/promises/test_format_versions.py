@@ -26,10 +26,10 @@ from shoal.node.edge.images import store as layer_store
 from shoal.node.errors import NodeError
 from shoal.node.images.content import CachedBuildStep
 from shoal.scenario.files.load import ScenarioError, parse
-from shoal.versions import code_digest
-from shoal.versions.stored_formats import RECORD, UnknownFormat, VersionedFormat
+from shoal.system.versions import code_digest
+from shoal.system.versions.stored_formats import RECORD, UnknownFormat, VersionedFormat
 from tests.promises.engine_api import call, request
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 from tests.support.real_etcd import free_ports
 
 NEWER = "is from a newer Shoal (format version 99, and this one reads up to 1): upgrade Shoal, or "

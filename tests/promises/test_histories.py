@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.simulated import recording
-from shoal.cluster.simulated.replay import replay
+from shoal.engines.simulator.cluster import recording
+from shoal.engines.simulator.cluster.replay import replay
 from shoal.node.model.container import IMPOSSIBLE_PIDS
 from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost

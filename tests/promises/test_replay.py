@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.record import ClusterError
-from shoal.cluster.simulated import recording, simulation
-from shoal.cluster.simulated.replay import replay
+from shoal.engines.simulator.cluster import recording, simulation
+from shoal.engines.simulator.cluster.replay import replay
+from shoal.engines.simulator.latencies import Timing
+from shoal.engines.simulator.transport import Latency
 from shoal.node.containers import containers
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.choices import RecordedRng
@@ -19,8 +21,6 @@ from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.node.services import published_ports
 from shoal.node.services.orchestrator.draft import Nodes
 from shoal.node.state import ipam, vni
-from shoal.simulator.latencies import Timing
-from shoal.simulator.transport import Latency
 from tests.promises import histories
 from tests.promises.histories import User
 from tests.promises.test_stored_data import lost

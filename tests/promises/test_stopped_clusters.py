@@ -8,7 +8,7 @@ from contextlib import ExitStack
 import pytest
 
 from shoal.cluster.address_blocks import reserve_address_block
-from shoal.versions.release import current_release
+from shoal.system.versions.release import current_release
 from tests.promises.engine_api import until
 from tests.promises.releases import COMMITS, check_out
 from tests.support.crashes import crash, shut_down

@@ -1,7 +1,7 @@
 """Reads the contacts of a script's containers from its testbed."""
 
 from shoal import Swarm
-from shoal.scenario.worlds.transcript import ContainerOutput
+from shoal.testbed.transcript import ContainerOutput
 
 
 def output_of(swarm: Swarm) -> ContainerOutput:

@@ -3,9 +3,9 @@
 import asyncio
 from unittest.mock import patch
 
+from shoal.engines.simulator.play import play
 from shoal.node.programs.table import PROGRAMS
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 
 LISTS = """model: list-append, begin: begin, append: "append {key} {value}", read: "read {key}",
   commit: {command: commit, failed: conflict}"""

@@ -12,9 +12,9 @@ import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from shoal.machine.cache import cache_folder
-from shoal.node.edge.builtin_images.apt import DEBIAN_KEYS, AptRunner
+from shoal.node.builtin_images.apt import DEBIAN_KEYS, AptRunner
 from shoal.node.errors import Unavailable
+from shoal.system.machine.cache import cache_folder
 
 MERGED = ("bin", "sbin", "lib", "lib64")
 """Folders that a modern Debian has below /usr only, made by a package that is not needed otherwise."""

@@ -7,8 +7,8 @@ import pytest
 
 from shoal.cli import terminal
 from shoal.cluster.live.etcd import EtcdProcess
-from shoal.masking.known import known_secrets
-from shoal.simulator.kernel.fork_server import end_fork_servers
+from shoal.engines.simulator.kernel.fork_server import end_fork_servers
+from shoal.system.masking.known import known_secrets
 from tests.support.real_etcd import some_member
 
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.advice.packages import install_command
+from shoal.system.advice.packages import install_command
 from tests.support import debian
 
 FUNCTIONS = Path(__file__).with_suffix(".sh")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.machine.cache import cache_folder
+from shoal.system.machine.cache import cache_folder
 from tests.node.images.terminal import Terminal
 from tests.support.session import NEEDS_ROOT, need_command
 from tests.tools.machines import NOBODY

@@ -20,7 +20,7 @@ from unittest import mock
 
 import pytest
 
-from shoal.scenario.observers.parties import InfrastructureSlowdown
+from shoal.play.checks.parties import InfrastructureSlowdown
 from tests.support import warm_command
 lazy from shoal.trial import runner
 

@@ -21,13 +21,13 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from shoal.guest.kernel.build import find_or_build_kernel
-from shoal.guest.kernel.source import KernelSource
-from shoal.guest.progress import Progress
-from shoal.linux.crun import PERMITTED
-from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.keeper.disk.requests import check_fuse_device
-from shoal.simulator.kernel.fork_server import get_or_start_fork_server
+from shoal.engines.guest.kernel.build import find_or_build_kernel
+from shoal.engines.guest.kernel.source import KernelSource
+from shoal.engines.guest.progress import Progress
+from shoal.engines.simulator.kernel.fork_server import get_or_start_fork_server
+from shoal.node.keeper import user_ids
+from shoal.node.keeper.disk.requests import check_fuse_device
+from shoal.system.linux.crun import PERMITTED
 from tests.support import readme
 from tests.support.collection import OLD_DOCKER, is_worker
 from tests.support.debian import cache

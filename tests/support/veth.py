@@ -22,8 +22,8 @@ KEEPER = """
 import json, socket, sys
 
 sys.path.append(sys.argv[1])
-from shoal.node.edge.keeper.interfaces import open_packet_sockets
-from shoal.node.edge.keeper.networks import NetworkNamespaceManager
+from shoal.node.keeper.interfaces import open_packet_sockets
+from shoal.node.keeper.networks import NetworkNamespaceManager
 
 line, networks = socket.socket(fileno=int(sys.argv[2])), NetworkNamespaceManager(1)
 socket.send_fds(line, [b"ready"], open_packet_sockets(1))

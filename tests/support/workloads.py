@@ -4,11 +4,11 @@ import asyncio
 import json
 from types import SimpleNamespace
 
+from shoal.engines.simulator import loop
 from shoal.node.tasks import TaskScope
+from shoal.play.workload import clients as workloads
 from shoal.scenario.files.load import parse
-from shoal.scenario.workload import clients as workloads
-from shoal.scenario.worlds.testbed import Outcome
-from shoal.simulator import loop
+from shoal.testbed.interface import Outcome
 
 COMMANDS = {
     "set": 'add: [add, "{value}"], read: [read]',

@@ -12,13 +12,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing
 from pathlib import Path
 
-from shoal.guest.choice import load_scenario_and_choose_engine
-from shoal.guest.experiment import Experiment
-from shoal.guest.kernel.build import find_or_build_kernel
-from shoal.guest.progress import Progress
+from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.guest.experiment import Experiment
+from shoal.engines.guest.kernel.build import find_or_build_kernel
+from shoal.engines.guest.progress import Progress
 from shoal.scenario.results.result import Result
-from tests.shoal.guest.compiling import compile_programs
-from tests.shoal.guest.scenarios import BRANCHING
+from tests.shoal.engines.guest.compiling import compile_programs
+from tests.shoal.engines.guest.scenarios import BRANCHING
 
 
 def difference(branch: Result, booted: Result) -> str:

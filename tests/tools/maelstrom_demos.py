@@ -13,13 +13,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from shoal.cli.output import print_table
-from shoal.maelstrom.network import Latency
-from shoal.maelstrom.play import play
-from shoal.maelstrom.programs.choose import choose
-from shoal.maelstrom.programs.launcher import StartError
-from shoal.maelstrom.result import Result
-from shoal.maelstrom.settings import Limits, Settings
-from shoal.maelstrom.workloads.workload import Options
+from shoal.course.maelstrom.network import Latency
+from shoal.course.maelstrom.play import play
+from shoal.course.maelstrom.programs.choose import choose
+from shoal.course.maelstrom.programs.launcher import StartError
+from shoal.course.maelstrom.result import Result
+from shoal.course.maelstrom.settings import Limits, Settings
+from shoal.course.maelstrom.workloads.workload import Options
 
 DEMOS: tuple[tuple[str, str, str], ...] = (
     ("python/echo.py", "echo", "partition"),

@@ -20,7 +20,7 @@ from shoal.course.checks.student_program import jail_limits, prepare_program_inv
 from shoal.course.loading.load import find, load
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files
-from shoal.pools.process_pool import play_seeds
+from shoal.engines.search.pools.process_pool import play_seeds
 
 FLIPS = {
     ast.Lt: (ast.LtE, ast.GtE),

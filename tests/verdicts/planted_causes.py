@@ -13,9 +13,9 @@ from collections import Counter
 from pathlib import Path
 from unittest.mock import patch
 
+from shoal.engines.simulator.play import play
 from shoal.node.programs.applets import PROGRAMS
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts.ways import typed
 
 WITH_CAUSE = ("forgets all", "forgets the oldest", "forgets the newest", "stays broken", "forgets later")

@@ -6,7 +6,7 @@ import math
 import random
 from collections import defaultdict
 
-from shoal.scenario.models.table import MODELS
+from shoal.scenario.workload_models.table import MODELS
 
 REPLICAS = ("aa", "bb", "cc")
 LASTS_S, SETTLE_S = 2, 2

@@ -2,9 +2,9 @@
 
 import json
 
+from shoal.engines.simulator.play import play
 from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts.outcomes import assert_every_subject_has_an_outcome
 from tests.verdicts.test_automatic_checks import (
     FETCH,

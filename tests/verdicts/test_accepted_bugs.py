@@ -6,11 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from shoal.engines.search.failures import bug_signature
 from shoal.judge.bugs import separation
 from shoal.report.failures import AcceptanceTally
 from shoal.scenario.results.failure_ids import broad_id, failure_id
 from shoal.scenario.schema.model import KillStep
-from shoal.search.failures import bug_signature
 from tests.tools.known_truth.histories.front_ends import judged
 from tests.tools.known_truth.histories.properties import drawn, ids_of_doubts, trials
 from tests.tools.known_truth.histories.store import BUGS, Call

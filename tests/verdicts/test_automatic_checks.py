@@ -5,11 +5,11 @@ import json
 import pytest
 
 import shoal
-from shoal.cluster.testbed.play import play as play_live
+from shoal.engines.live.play import play as play_live
+from shoal.engines.simulator.play import play
 from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
-from shoal.simulator.play import play
 from tests.support.choice import for_releases, sampled
 from tests.verdicts.as_script import options_of, perform
 from tests.verdicts.outcomes import assert_every_subject_has_an_outcome
@@ -333,8 +333,8 @@ def test_a_healthy_service_must_be_healthy_again(later, word, tmp_path, monkeypa
     ids=["one exit", "equal exits", "a signal", "a crash loop", "no answer", "a name", "a later name"],
 )
 def test_a_busy_machine_excuses_only_what_slowness_can_cause(text, word, monkeypatch):
-    monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)
-    monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.can_stall", True)
+    monkeypatch.setattr("shoal.engines.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)
+    monkeypatch.setattr("shoal.engines.simulator.testbed.SimulatedTestbed.can_stall", True)
     result = play(parse(text)).result
     assert (result.verdict.word, bool(result.troubles)) == (word, True), result.verdict
 

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from shoal.engines.simulator import SimulatorEngine
+from shoal.engines.simulator.engine import SimulatorEngine
+from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
-from shoal.simulator.play import play
 from tests.support.choice import for_releases, one_in
 from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 import shoal
+from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts.systems import (
     AWAITS_FILE,
     CALLS_WEB,

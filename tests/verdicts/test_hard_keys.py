@@ -2,11 +2,11 @@
 
 import json
 
+from shoal.engines.simulator.play import play
 from shoal.judge import Operation, Outcome
 from shoal.judge.by_model.table import judge
+from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.scenario.files.load import parse
-from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
-from shoal.simulator.play import play
 
 OVERLAPPING = 10
 

@@ -10,12 +10,12 @@ import pytest
 
 import shoal
 from shoal.cluster.record import Cluster, NodeEntry
-from shoal.cluster.testbed.compose import runner
-from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
+from shoal.engines.live.compose import runner
+from shoal.engines.live.crash_logs import NodeCrashLogScanner
+from shoal.engines.simulator.play import play
 from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.support.choice import one_in
 from tests.verdicts.ways import Way, check, run_pytest
 
@@ -72,7 +72,7 @@ def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
 def test_a_script_is_undecided_if_the_logs_of_its_hosts_cannot_be_read(monkeypatch):
     unchecked = Verdict(undecided=("not read",))
     monkeypatch.setattr(
-        "shoal.simulator.testbed.SimulatedTestbed.collect_new_node_crashes", lambda _: unchecked
+        "shoal.engines.simulator.testbed.SimulatedTestbed.collect_new_node_crashes", lambda _: unchecked
     )
     with pytest.raises(shoal.Undecided, match="not read"), shoal.simulated(nodes=1):
         pass

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from shoal.cluster.testbed.play import play
-from shoal.scenario.observers.leaders import describe_split_brain
+from shoal.engines.live.play import play
+from shoal.play.checks.leaders import describe_split_brain
 from tests.support.choice import for_releases
 from tests.tools.known_truth.cases import Case, drawn
 from tests.tools.known_truth.explore import checked
@@ -112,7 +112,7 @@ def test_the_properties_find_a_fault_of_shoal(case, target, planted, monkeypatch
 
 
 def test_a_busy_machine_explains_what_is_late_but_no_lost_write(monkeypatch):
-    monkeypatch.setattr("shoal.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)
+    monkeypatch.setattr("shoal.engines.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)
     late = checked(
         replace(RIGHT, faults=({"at": "1s", "do": "expect", "from": "c1", "to": "db", "reachable": False},))
     )

@@ -8,13 +8,13 @@ from unittest.mock import patch
 import pytest
 
 import shoal
+from shoal.course.maelstrom.messages import MalformedMessage
+from shoal.course.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.course.maelstrom.workloads.workload import LAST_READ, Options
 from shoal.judge import Operation, Outcome, jepsen
 from shoal.judge.by_model.table import JUDGES
-from shoal.maelstrom.messages import MalformedMessage
-from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.maelstrom.workloads.workload import LAST_READ, Options
 from shoal.node.programs.applets import PROGRAMS
-from shoal.scenario.models.table import MODELS
+from shoal.scenario.workload_models.table import MODELS
 from tests.support.choice import for_releases, sampled
 from tests.verdicts.as_script import perform
 from tests.verdicts.replicated_store import (

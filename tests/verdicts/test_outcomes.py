@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.play import play
 from shoal.judge.verdict import Finding
 from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.outcomes import Claim, merge_outcomes, verdict_of
-from shoal.simulator.play import play
 from tests.verdicts.systems import run_in
 from tests.verdicts.test_automatic_checks import FETCH, KILL, NUMBER, SERVE, SET, STOP_DB, system, watch
 

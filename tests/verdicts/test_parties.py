@@ -4,11 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 import shoal
+from shoal.engines.simulator.play import play
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.gaps import GapLog
+from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.scenario.files.load import parse
-from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
-from shoal.simulator.play import play
 
 PAIR = """
 title: t
@@ -66,7 +66,7 @@ def test_a_scenario_gets_its_verdict(head, steps, said, word):
 @pytest.mark.parametrize(("files", "word"), [("", "failed"), (ROLE, "undecided")])
 def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monkeypatch):
     monkeypatch.setattr(
-        "shoal.scenario.invariants.leaks.NoResourceLeakInvariant.find_violations",
+        "shoal.play.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
         lambda self, now: [self.make_finding(now.at, "planted")],
     )
     verdict = play(parse(f"{PAIR}{files}lasts: 2s")).result.verdict

@@ -7,10 +7,10 @@ import pytest
 import shoal
 from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import LabFile
+from shoal.engines.simulator.play import play
 from shoal.judge.verdict import Line
 from shoal.report.difference import first_difference
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts.test_front_ends import ECHO, LAB
 from tests.verdicts.ways import CUT, PAIR, run_pytest, typed
 

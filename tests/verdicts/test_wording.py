@@ -10,18 +10,18 @@ import pytest
 
 import shoal
 from shoal.course.checks import rules
-from shoal.guest.messages import MissingKernelFeature
-from shoal.guest.missing import discount_for_missing_features
+from shoal.docker.deployment.commands import NO_RESULT
+from shoal.engines.guest.messages import MissingKernelFeature
+from shoal.engines.guest.missing import discount_for_missing_features
+from shoal.engines.search.failures import signature
+from shoal.engines.simulator.play import play
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.node.model.gaps import GapLog
+from shoal.play.checks.invariants.invariant import ProblemKey
+from shoal.play.checks.invariants.leaks import NoResourceLeakInvariant
+from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.report.summary import undecided_reasons
-from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.files.load import parse
-from shoal.scenario.invariants.invariant import ProblemKey
-from shoal.scenario.invariants.leaks import NoResourceLeakInvariant
-from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
-from shoal.search.failures import signature
-from shoal.simulator.play import play
 
 WORDINGS = ("it broke", "no such image", "exit code 139", NO_RESULT, "a. So this does not count: b")
 STALL = InfrastructureSlowdown(0, 99, "node-1 stalled", "run it again")
@@ -63,7 +63,7 @@ def test_the_exit_code_of_a_step_decides_blame_and_group():
 
 
 def test_a_command_without_a_result_is_undecided_in_any_words(monkeypatch):
-    monkeypatch.setattr("shoal.scenario.docker.commands.NO_RESULT", "reworded")
+    monkeypatch.setattr("shoal.docker.deployment.commands.NO_RESULT", "reworded")
     verdict = verdict_of("sleep 99")
     assert (verdict.word, "reworded" in str(verdict)) == ("undecided", True)
 

@@ -4,10 +4,10 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.play import play
 from shoal.judge import Operation, Outcome, judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts.test_automatic_checks import FETCH, KILL_DB, system
 
 PYTHON_SERVER = """

@@ -12,8 +12,8 @@ import sys
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
 
+from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
 from tests.verdicts import test_automatic_checks, test_excuses, test_outages, test_slow_breakage
 from tests.verdicts.systems import PINGS
 

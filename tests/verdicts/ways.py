@@ -180,7 +180,7 @@ WAYS = {
         "leaks is broken",
         PAIR + "lasts: 2s",
         (
-            "shoal.scenario.invariants.leaks.NoResourceLeakInvariant.find_violations",
+            "shoal.play.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
             lambda self, now: [self.make_finding(now.at, "planted")],
         ),
     ),
@@ -214,7 +214,7 @@ WAYS = {
         "undecided",
         "watch busy stopped",
         app() + "watch: {busy: {containers: [app], command: [date]}}\nlasts: 5s",
-        ("shoal.scenario.observers.watches.ANSWERS_MAX", 3),
+        ("shoal.play.observers.watches.ANSWERS_MAX", 3),
     ),
     "idle fault": Way("undecided", "touched nothing", PAIR + CUT),
     "no operation": Way("undecided", "printed no operation", app("hello") + SET),
@@ -231,7 +231,7 @@ WAYS = {
         "undecided",
         "is incomplete",
         app("one", "two", "PANIC") + NO_PANIC,
-        ("shoal.scenario.worlds.transcript.CONTAINER_LINES_MAX", 1),
+        ("shoal.testbed.transcript.CONTAINER_LINES_MAX", 1),
     ),
     "search gave up": Way(
         "undecided",

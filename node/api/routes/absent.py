@@ -1,6 +1,6 @@
 """Handles requests for features that an emulated host lacks: managed plugins and checkpoints."""
 
-from shoal.machine.installation import manual_page
+from shoal.system.machine.installation import manual_page
 
 from ... import errors
 from ...errors import NotFound

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ...model.container import ContainerRecord
 from ...model.output import STDOUT, Output

@@ -25,13 +25,13 @@ from typing import Any
 
 import msgspec
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...chaos.fast_path_policy import NONE, FastPathPolicy
 from ...datapath.counters import Counters
+from ...keeper import messages
 from ...metering.meter import FlowMeter
 from ...stack.interface import TrafficCounter
-from ..keeper import messages
 from ..sockets.link_state import CarrierProbe
 from ..veth.wire import VethFrameRelay
 from .flow_counts import FastPathFlowReader

@@ -4,7 +4,7 @@ import socket
 from collections.abc import Iterable, Iterator
 from itertools import batched
 
-from ..keeper.nftables import NftCommandRunner
+from ...keeper.nftables import NftCommandRunner
 
 BATCH_CHARACTERS = 24_000
 """A transaction must fit an ordinary user's netlink buffer of 208 KB, and is larger than its text."""

@@ -9,8 +9,8 @@ import time
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
+from ...keeper.nftables import NftCommandRunner
 from ...model.flows import Sighting
-from ..keeper.nftables import NftCommandRunner
 from .ports import TABLE
 
 FLOWS_MAX = 8192

@@ -19,8 +19,8 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from ..keeper import interfaces
-from ..keeper.nftables import NftCommandRunner
+from ...keeper import interfaces
+from ...keeper.nftables import NftCommandRunner
 
 INTERVAL_S = 0.08
 SILENCE_S = 0.22

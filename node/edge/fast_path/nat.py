@@ -18,8 +18,8 @@ from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
-from ..keeper import interfaces
-from ..keeper.nftables import NftCommandRunner
+from ...keeper import interfaces
+from ...keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands
 from .ways import FastPathEntry, NatRewrite
 

@@ -24,11 +24,11 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shoal.decoding import prepared
-from shoal.linux import crun
-from shoal.machine import timeouts
+from shoal.system.decoding import prepared
+from shoal.system.linux import crun
+from shoal.system.machine import timeouts
 
-from ..keeper import messages, user_ids
+from ...keeper import messages, user_ids
 from .heartbeats import INTERVAL_S, HeartbeatMonitor
 from .pairs import ForwardingRequest, permitted_lossless_entries
 from .rules import ForwardingRuleManager

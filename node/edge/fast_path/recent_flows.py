@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from ...chaos.connections import IDLE_S
-from ..keeper.nftables import NftCommandRunner
+from ...keeper.nftables import NftCommandRunner
 
 FLOWS_MAX = 8192
 """The size of each set. A fault waits until all are listed."""

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count, cycle
 
-from ..keeper.nftables import NftCommandRunner
+from ...keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
 from .counting import CHAINS as COUNTING_CHAINS
 from .counting import COUNT_AND_DROP, COUNT_FORWARDED, KernelFlowCounter

@@ -7,10 +7,10 @@ from typing import Any
 
 import grpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...interfaces import Clock
-from ..keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
+from ...keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from ..tls.credentials import ReloadingTlsCredentials
 
 CHANNELS_MAX = 128

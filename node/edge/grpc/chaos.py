@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...chaos.container_ports import describe_unaffected_containers
 from ...chaos.faults import Fault, FaultInjectionRequest, is_hidden
@@ -13,9 +13,9 @@ from ...chaos.kinds import Plane
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import Failed, TimedOut, Unavailable
 from ...interfaces import Clock, Telemetry, Timer
+from ...keeper.clocks import kernel_supports_clock_faults
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
-from ..keeper.clocks import kernel_supports_clock_faults
 from .errors import convert_errors_to_grpc_status
 from .messages import active_fault_to_protobuf, fault_count_to_protobuf, injection
 

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from shoal.decoding import prepared
-from shoal.machine import timeouts
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 from ...chaos.changes import FaultChange
 from ...chaos.faults import FaultInjectionRequest

@@ -6,7 +6,7 @@ from typing import Any
 
 import grpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...chaos.control import RpcDroppedByFault
 from ...errors import Unavailable

@@ -11,7 +11,7 @@ import grpc
 import msgspec
 
 from shoal.kvstore.errors import StoreError
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...chaos.changes import FaultChangeDetector
 from ...chaos.table import FaultTable

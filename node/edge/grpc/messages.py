@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 
 from ...chaos.changes import FaultChange
 from ...chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope

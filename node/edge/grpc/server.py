@@ -8,7 +8,7 @@ from typing import Any
 
 import grpc
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...errors import Unavailable
 from ..tls.authorization import AuthorizationInterceptor

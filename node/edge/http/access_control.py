@@ -22,7 +22,7 @@ from typing import Any
 
 from aiohttp import web
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY
 from ...errors import Forbidden

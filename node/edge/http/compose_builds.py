@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...api.http import Answer, Request, json_response
 from ...builder.inline_dockerfile import COMPOSE_LABEL, refuse_inline_service

@@ -18,7 +18,7 @@ from typing import Any, Protocol
 
 from aiohttp import WSMsgType, web
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...api.http import (
     Answer,

@@ -11,9 +11,9 @@ from pathlib import Path
 import aiohttp
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.machine import timeouts
-from shoal.versions.stored_formats import JOINED_SWARM, UnknownFormat
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
+from shoal.system.versions.stored_formats import JOINED_SWARM, UnknownFormat
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from ...errors import InvalidParameter, Unavailable

@@ -16,8 +16,8 @@ from pathlib import Path
 import msgspec
 from aiohttp import web
 
-from shoal.decoding import prepared
-from shoal.machine import timeouts
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 from ...config import AUTHORITIES, AUTHORITY_KEY, NodeConfig
 from ...errors import Conflict, InvalidParameter, NodeError, Unavailable

@@ -11,7 +11,7 @@ from ...config import NodeConfig
 from ...containers.host_paths import describe_missing_mount, mount_source_on_emulated_host
 from ...containers.mounts import parse_binds_and_mounts
 from ...errors import NodeError
-from ..keeper.source_paths import kind_of
+from ...keeper.source_paths import kind_of
 from .engine_server import Application
 
 

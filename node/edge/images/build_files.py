@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...builder.dockerfile import InstructionError
+from ...builtin_images.root_trees import MountableRootFileSystem
 from ...errors import InvalidParameter, NotFound
 from ...images.content import CachedBuildStep, FilesToCopyIntoImage, Folder, Notify, Permissions
+from ...keeper.archives import ContainerRootfsSpec
+from ...keeper.layer_requests import LayerRequestHandlers
+from ...keeper.machine_folders import NO_FOLDERS
 from ...model.image import ImageBaseAndLayers, Layer, digest_of
-from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.archives import ContainerRootfsSpec
-from ..keeper.layer_requests import LayerRequestHandlers
-from ..keeper.machine_folders import NO_FOLDERS
 from ..keeper_client.connection import KeeperError
 from .manifests import file_digest
 from .workspace import DISK_FULL, ImageOperationWorkspace, resolve_file_within_folder

@@ -21,12 +21,12 @@ from ...images.content import (
     TemporaryRegistryFailure,
     UnusedImageCacheEntry,
 )
+from ...keeper.requests import FileRequestHandlers
 from ...model.container import ContainerRecord
 from ...model.ids import short
 from ...model.image import ImageRecord, Layer
 from ...model.reference import DOCKER_HUB, ImageReference, is_loopback
 from ...runtime.catalogue import image_of_container
-from ..keeper.requests import FileRequestHandlers
 from ..oci.runtime import CrunRuntime
 from ..oci.seccomp import GO_ARCHITECTURES
 from . import archives, retries, web

@@ -5,13 +5,13 @@ import contextlib
 import os
 from pathlib import Path
 
-from shoal.machine import durable_files, xdg
-from shoal.machine.cache import cache_folder
+from shoal.system.machine import durable_files, xdg
+from shoal.system.machine.cache import cache_folder
 
+from ...builtin_images.programs import DebianPackageCache
+from ...builtin_images.root_trees import IMAGES_CACHE
 from ...config import NodeConfig
-from ..builtin_images.programs import DebianPackageCache
-from ..builtin_images.root_trees import IMAGES_CACHE
-from ..keeper.layer_requests import LayerRequestHandlers
+from ...keeper.layer_requests import LayerRequestHandlers
 from ..keeper_client.connection import KeeperClient
 from .places import FOLDER, built_in_images_folder, layer_store_root
 from .store import LayerStore, NewerFormatError

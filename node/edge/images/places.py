@@ -8,11 +8,11 @@ Each row below shows a path in that folder and what it holds:
 
 from pathlib import Path
 
-from shoal.machine.cache import cache_folder
+from shoal.system.machine.cache import cache_folder
 
 from ...config import NodeConfig
-from ..keeper import user_ids
-from ..keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
+from ...keeper import user_ids
+from ...keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 
 FOLDER = "_images"
 """No cluster can have this name."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...errors import Failed, InvalidParameter, NotFound
 from ...images.content import NotAnImage, ReportProgress

@@ -16,7 +16,7 @@ import aiohttp
 import msgspec
 from yarl import URL
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...errors import Failed, NodeError, NotFound, Unauthorized
 from ...images.content import Notify, RegistryCredentials, RegistryUnreachable, TemporaryRegistryFailure

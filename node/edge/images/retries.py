@@ -11,7 +11,7 @@ from datetime import UTC
 
 import aiohttp
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...images.content import Notify, TemporaryRegistryFailure
 

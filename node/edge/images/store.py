@@ -27,9 +27,9 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.machine import durable_files
-from shoal.versions.stored_formats import LAYERS, MARK, UnknownFormat
+from shoal.system.decoding import prepared
+from shoal.system.machine import durable_files
+from shoal.system.versions.stored_formats import LAYERS, MARK, UnknownFormat
 
 from ...errors import Failed
 from ...images.content import CachedBuildStep

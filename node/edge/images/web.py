@@ -14,7 +14,7 @@ from aiohttp.abc import ResolveResult
 from aiohttp.connector import Connection
 from yarl import URL
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...errors import Failed
 from ...images.content import Notify

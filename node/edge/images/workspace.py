@@ -14,16 +14,16 @@ from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from shoal.linux import syscalls
-from shoal.machine import durable_files
+from shoal.system.linux import syscalls
+from shoal.system.machine import durable_files
 
+from ...builtin_images.root_trees import MountableRootFileSystem
 from ...errors import Failed, InvalidParameter
+from ...keeper.layer_requests import LayerRequestHandlers
+from ...keeper.machine_folders import unchanged_folders
+from ...keeper.messages import Request
+from ...keeper.requests import FileRequestHandlers
 from ...model.image import Layer
-from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.layer_requests import LayerRequestHandlers
-from ..keeper.machine_folders import unchanged_folders
-from ..keeper.messages import Request
-from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..oci.streams import write_input
 from .compression import BYTES_MAX, PIECE_BYTES, compression_of, read_chunks

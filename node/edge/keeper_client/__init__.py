@@ -1,1 +1,1 @@
-"""Starts the keeper of a node (../keeper), and sends it requests."""
+"""Starts the keeper of a node (node/keeper), and sends it requests."""

@@ -1,4 +1,4 @@
-"""The node's connection to its keeper (node/edge/keeper): sends requests, and receives exit events."""
+"""The node's connection to its keeper (node/keeper): sends requests, and receives exit events."""
 
 import asyncio
 import contextlib
@@ -9,12 +9,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...errors import Failed, TimedOut
+from ...keeper import messages
+from ...keeper.messages import Request
 from ...model.status import FastPathStatus
-from ..keeper import messages
-from ..keeper.messages import Request
 from . import start as keeper_start
 lazy from ..fast_path.client import FastPathClient, FastPathConnection
 lazy from ..veth.wire import VethFrameRelay

@@ -19,15 +19,15 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from shoal.advice.packages import install_command
-from shoal.linux import crun, namespaces
-from shoal.linux.root_advice import change_kernel
-from shoal.machine import timeouts, xdg
+from shoal.system.advice.packages import install_command
+from shoal.system.linux import crun, namespaces
+from shoal.system.linux.root_advice import change_kernel
+from shoal.system.machine import timeouts, xdg
 
 from ...errors import TimedOut, Unavailable
-from ..keeper import user_ids
-from ..keeper.control_groups import PLACE, UNIT
-from ..keeper.user_ids import ContainerIdMaps
+from ...keeper import user_ids
+from ...keeper.control_groups import PLACE, UNIT
+from ...keeper.user_ids import ContainerIdMaps
 lazy from ..fast_path.client import FastPathConnection
 
 GREETING_BYTES_MAX = 65_536
@@ -35,7 +35,7 @@ GREETING_BYTES_MAX = 65_536
 _PROGRAM = """\
 import sys
 sys.path.append(sys.argv[1])
-from shoal.node.edge.keeper.main import main
+from shoal.node.keeper.main import main
 main(*sys.argv[2:])
 """
 PACKAGES = ("crun", "uidmap", "iproute2")

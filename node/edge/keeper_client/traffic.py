@@ -10,10 +10,10 @@ from ...datapath.counters import Counters
 from ...errors import TimedOut, Unavailable
 from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
+from ...keeper.requests import NetworkRequestHandlers
 from ...model.status import FastPathStatus
 from ..fast_path.client import FastPathClient, FastPathConnection
 from ..fast_path.process import SOCKET, is_listening
-from ..keeper.requests import NetworkRequestHandlers
 from ..veth.wire import VethFrameRelay
 from .connection import ANSWER_S, KeeperClient, KeeperError
 

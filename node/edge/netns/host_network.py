@@ -19,6 +19,9 @@ from ...datapath.counters import Counters
 from ...datapath.drops import DropReason
 from ...host_kernel.parts import HostParts
 from ...host_kernel.reports import IneffectiveChangeLog
+from ...keeper.host_requests import HostRequestHandlers
+from ...keeper.mirrors import NetworkDeviceSpec
+from ...keeper.requests import NetworkRequestHandlers
 from ...model.address import format_ipv4, format_mac
 from ...stack.interface import LOOPBACK
 from ...stack.sandbox import Sandbox, attach_real_namespace
@@ -26,9 +29,6 @@ from ...wire import arp, ethernet, ipv4
 from ...wire.ipv4 import Packet
 from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import strip_outer_header
-from ..keeper.host_requests import HostRequestHandlers
-from ..keeper.mirrors import NetworkDeviceSpec
-from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from .host_ports import HostNetworkPortSynchronizer, ListeningPort
 from .host_sockets import HostNamespaceSockets

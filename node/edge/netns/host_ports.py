@@ -2,7 +2,7 @@
 
 When a stub program or docker-proxy listens on a TCP port, a forwarding socket opens at that port in the real
 programs' network namespace. In a swarm, a UDP socket there also reserves the VXLAN port. Once a user can make
-VXLAN devices, a hidden device does that instead (node/edge/keeper/vxlan_port.py). When a real program
+VXLAN devices, a hidden device does that instead (node/keeper/vxlan_port.py). When a real program
 listens, its port is opened on this machine (node/edge/sockets/host_ports.py).
 """
 
@@ -13,11 +13,11 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from ...interfaces import Closable, ProgramConnection
+from ...keeper.interfaces import filter_by_mark
 from ...model.host_marks import RETURN_MARK
 from ...stack.sandbox import Sandbox
 from ...stack.sockets import Expose
 from ...tasks import start_task
-from ..keeper.interfaces import filter_by_mark
 from ..sockets.port_forwarding import TcpForwarder
 from ..sockets.stream import SocketStream
 

@@ -20,9 +20,9 @@ from ...host_kernel.parts import HostParts
 from ...host_kernel.reports import IneffectiveChangeLog
 from ...host_kernel.router import KernelRouter
 from ...host_kernel.tunnel import TunnelFilter
+from ...keeper.host_requests import HostRequestHandlers
 from ...stack.kernel_peer import RealNamespaceLink
 from ...tasks import start_task
-from ..keeper.host_requests import HostRequestHandlers
 from ..keeper_client.connection import KeeperError
 from ..veth.wire import READ_MAX
 from .host_sockets import HostNamespaceSockets

@@ -1,4 +1,4 @@
-"""Carries the frames of a container's diverted loopback (node/edge/keeper/loopback.py)."""
+"""Carries the frames of a container's diverted loopback (node/keeper/loopback.py)."""
 
 import asyncio
 import contextlib

@@ -12,19 +12,19 @@ import socket
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...datapath.counters import Counters
 from ...errors import Failed
 from ...interfaces import Clock
+from ...keeper.networks import InterfaceSpec
+from ...keeper.requests import NetworkRequestHandlers
 from ...model.address import format_ip, format_mac
 from ...stack.client_sockets import ClientSockets
 from ...stack.interface import LOOPBACK, Interface, Transmit
 from ...stack.name_sockets import DnsServerSockets
 from ...stack.sandbox import Sandbox
 from ...wire.tcp_head import End
-from ..keeper.networks import InterfaceSpec
-from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..sockets.stream import SocketStream
@@ -213,14 +213,14 @@ class NetworkNamespaceSandbox(Sandbox):
         return [socket.socket(fileno=descriptor) for descriptor in opened]
 
     async def divert_loopback(self) -> list[socket.socket]:
-        """Return the sockets of node/edge/keeper/loopback.py. Raises KeeperError."""
+        """Return the sockets of node/keeper/loopback.py. Raises KeeperError."""
         _, opened = await self._keeper_of_namespace().call_with_descriptors(
             NetworkRequestHandlers.divert_loopback, (), ANSWER_S, self.network
         )
         return [socket.socket(fileno=descriptor) for descriptor in opened]
 
     async def find_socket_owners(self, roots: list[int], caller_port: int, callee: End) -> tuple[bool, bool]:
-        """Return the result of node/edge/keeper/socket_owners.py for a connection. Raises KeeperError."""
+        """Return the result of node/keeper/socket_owners.py for a connection. Raises KeeperError."""
         return await self._keeper_of_namespace().run_request(
             NetworkRequestHandlers.find_socket_owners,
             name=self.network,

@@ -13,10 +13,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ...errors import InvalidParameter
+from ...keeper.files import NO_LINKS, PLACE, SHARED
+from ...keeper.mounts import MountRequestHandlers
+from ...keeper.source_paths import SOCKETS, SourceFacts, inspect_source
 from ...model.mount import MountPoint
-from ..keeper.files import NO_LINKS, PLACE, SHARED
-from ..keeper.mounts import MountRequestHandlers
-from ..keeper.source_paths import SOCKETS, SourceFacts, inspect_source
 from ..keeper_client.connection import KeeperClient, KeeperError, KeeperTimedOut
 from .limitations import describe_closed_path
 

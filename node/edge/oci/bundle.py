@@ -9,15 +9,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from ...builtin_images.root_trees import MountableRootFileSystem
 from ...errors import Failed
+from ...keeper.files import secret_path
+from ...keeper.own_id import OwnId
 from ...model.image import OWNER_MAX
 from ...model.mount import MountPoint
 from ...runtime.environment import merge_environment
 from ...runtime.runtime import ProgramSpec
 from ...runtime.users import User, all_groups
-from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.files import secret_path
-from ..keeper.own_id import OwnId
 from .bind_sources import redirect_dev_shm
 from .confinement import ContainerSecuritySettings, compute_security_settings
 from .host_files import resolve_host_paths

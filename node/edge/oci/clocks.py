@@ -6,7 +6,7 @@ import time
 
 from ...chaos.clock import FaultyClock
 from ...chaos.table import ClockRateAndOffset
-from ..keeper.requests import ProgramRequestHandlers
+from ...keeper.requests import ProgramRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .task import RealContainerProcess
 

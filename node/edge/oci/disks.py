@@ -10,10 +10,10 @@ import sys
 from pathlib import Path, PurePosixPath
 
 from ...errors import Failed, InvalidParameter
+from ...keeper.disk import copies, status
+from ...keeper.disk.requests import MOUNTED, DiskRequestHandlers, check_fuse_device
 from ...model.container import ContainerRecord
 from ...model.mount import DATA_LABEL, VOLUMES_LABEL, MountPoint
-from ..keeper.disk import copies, status
-from ..keeper.disk.requests import MOUNTED, DiskRequestHandlers, check_fuse_device
 from ..keeper_client.connection import KeeperClient, KeeperError
 
 WATCHED_MAX = 64

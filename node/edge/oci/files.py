@@ -9,17 +9,17 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from dataclasses import dataclass
 from pathlib import Path
 
+from ...builtin_images.root_trees import MountableRootFileSystem
 from ...errors import Failed, InvalidParameter, NotFound, Unavailable
+from ...keeper.archives import KERNEL_FOLDERS, ContainerRootfsSpec
+from ...keeper.machine_folders import NO_FOLDERS
+from ...keeper.requests import FileRequestHandlers
 from ...model.access import is_path_in_folders
 from ...model.container import ContainerRecord
 from ...model.mount import VolumeRecord
 from ...model.processes import UnwatchedFiles
 from ...model.times import parse_rfc3339
 from ...runtime.runtime import Change, PathStat
-from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.archives import KERNEL_FOLDERS, ContainerRootfsSpec
-from ..keeper.machine_folders import NO_FOLDERS
-from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .bind_sources import redirect_dev_shm
 from .disks import DataFolderFuseMounter

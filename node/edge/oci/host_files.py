@@ -14,6 +14,7 @@ from pathlib import Path, PurePosixPath
 from msgspec.structs import replace
 
 from ...errors import Failed, InvalidParameter
+from ...keeper.mounts import MountRequestHandlers
 from ...model.access import is_path_in_folders
 from ...model.container import ContainerRecord
 from ...model.mount import (
@@ -29,7 +30,6 @@ from ...model.mount import (
 from ...observe.system import OPERATING_SYSTEM
 from ...tasks import start_task
 from ..http.engine_server import Application, HttpServer
-from ..keeper.mounts import MountRequestHandlers
 from ..keeper_client.connection import KeeperClient
 from ..keeper_client.files import write
 from ..sockets import unix_socket

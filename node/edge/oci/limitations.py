@@ -8,14 +8,14 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from shoal.linux.root_advice import as_root
+from shoal.system.linux.root_advice import as_root
 
+from ...builtin_images.machine import program_folders
+from ...keeper import user_ids
+from ...keeper.own_id import OwnId
 from ...model.mount import MountPoint
 from ...runtime.runtime import MachineLimitation, ProgramSpec
 from ...runtime.users import User
-from ..builtin_images.machine import program_folders
-from ..keeper import user_ids
-from ..keeper.own_id import OwnId
 
 ONLY_ROOT = "Containers have no user but root here, so chown, su and servers with a user of their own fail"
 SYSTEM_FOLDERS = ("/etc", "/run", "/usr", "/var/cache", "/var/lib", "/var/log")

@@ -9,11 +9,11 @@ from collections.abc import Sequence
 from itertools import batched
 from pathlib import Path
 
-from shoal.linux.root_advice import IN_IMAGE
+from shoal.system.linux.root_advice import IN_IMAGE
 
+from ...keeper.messages import FILES_MAX
+from ...keeper.requests import ProgramRequestHandlers
 from ...model.container import IMPOSSIBLE_PIDS
-from ..keeper.messages import FILES_MAX
-from ..keeper.requests import ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient
 
 

@@ -10,14 +10,14 @@ import shlex
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from ...builtin_images.root_trees import MountableRootFileSystem
 from ...errors import Failed
+from ...keeper.layer_requests import LayerRequestHandlers
+from ...keeper.mounts import MountRequestHandlers
+from ...keeper.own_id import MARK, OwnId, of_container
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.image import OWNER_MAX
 from ...model.mount import MountPoint
-from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.layer_requests import LayerRequestHandlers
-from ..keeper.mounts import MountRequestHandlers
-from ..keeper.own_id import MARK, OwnId, of_container
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
 from .bind_sources import BindMountChecker

@@ -6,13 +6,13 @@ from pathlib import Path
 
 from ...datapath.counters import Counters
 from ...errors import Failed
+from ...keeper.mounts import MountRequestHandlers, MountSource
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.ids import short
 from ...runtime import catalogue
 from ...runtime.console import Console
 from ...runtime.runtime import Limit, ProgramSpec
 from ..clock import SystemClock
-from ..keeper.mounts import MountRequestHandlers, MountSource
 from ..keeper_client.connection import KeeperError
 from .disks import watch_volume
 from .runtime import CrunRuntime

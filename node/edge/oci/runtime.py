@@ -15,17 +15,22 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from shoal.advice.borrowed_packages import (
+from shoal.system.advice.borrowed_packages import (
     describe_borrowed_packages,
     is_environment_made_for_shoal,
     remedy_for_cluster,
 )
 
+from ...builtin_images.root_trees import MountableRootFileSystem, RootFileSystemProvider
 from ...chaos.clock import FaultyClock
 from ...datapath.counters import Counters
 from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
 from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
+from ...keeper.clocks import kernel_supports_clock_faults
+from ...keeper.mounts import MountRequestHandlers, MountSource
+from ...keeper.own_id import OwnId, of_container
+from ...keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.gaps import Gap
 from ...model.ids import short
@@ -36,11 +41,6 @@ from ...runtime.catalogue import Image, image_of_container
 from ...runtime.runtime import Limit, MachineLimitation, MemoryOnlyFile, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ...tasks import start_task
-from ..builtin_images.root_trees import MountableRootFileSystem, RootFileSystemProvider
-from ..keeper.clocks import kernel_supports_clock_faults
-from ..keeper.mounts import MountRequestHandlers, MountSource
-from ..keeper.own_id import OwnId, of_container
-from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..keeper_client.start import expected_cgroup_controllers

@@ -16,11 +16,14 @@ from typing import Any, Concatenate
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.linux import syscalls
-from shoal.machine import timeouts
+from shoal.system.decoding import prepared
+from shoal.system.linux import syscalls
+from shoal.system.machine import timeouts
 
 from ...errors import Failed, TimedOut
+from ...keeper.messages import ReplySender, Request
+from ...keeper.own_id import ROOT_STAND_IN, of_container
+from ...keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ...model.container import DockerTopRow, ExecSpec
 from ...model.output import STDERR, STDOUT
 from ...model.processes import ContainerProcesses
@@ -30,9 +33,6 @@ from ...runtime.environment import environment_for_exec
 from ...runtime.runtime import NotExecutable, describe_chdir_failure
 from ...runtime.users import User
 from ...tasks import start_task
-from ..keeper.messages import ReplySender, Request
-from ..keeper.own_id import ROOT_STAND_IN, of_container
-from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
 from .bundle import build_oci_user_section, capability_sets
 from .confinement import allowed_capabilities

@@ -12,10 +12,10 @@ from functools import partial
 
 from ...errors import NodeError, TimedOut
 from ...interfaces import HostPort, ProgramConnection, Telemetry
+from ...keeper.clocks import kernel_supports_clock_faults
 from ...real_machine.ports import MachinePort
 from ...real_machine.publisher import LanPortPublisher
 from ...tasks import TaskScope, report_unexpected_exception
-from ..keeper.clocks import kernel_supports_clock_faults
 from ..oci.runtime import CrunRuntime
 from ..sockets.port_forwarding import Connect, Forwarder, TcpForwarder, UdpForwarder
 from .stack import KernelStack

@@ -10,19 +10,19 @@ from collections.abc import Callable, Sequence
 from typing import Any
 from weakref import WeakSet
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...drivers.machine import LAN_INTERFACE, LAN_MTU
+from ...keeper import messages
+from ...keeper.machine_requests import MachineRequestHandlers
+from ...keeper.networks import InterfaceSpec
+from ...keeper.requests import NetworkRequestHandlers
 from ...model.address import format_ipv4, format_mac
 from ...real_machine.ports import MachinePort
 from ...real_machine.publisher import LanPortPublisher
 from ...stack.interface import Interface
 from ...stack.translation.offloads import MACHINE_PORTS
 from ..fast_path.ports import read_opened_connection
-from ..keeper import messages
-from ..keeper.machine_requests import MachineRequestHandlers
-from ..keeper.networks import InterfaceSpec
-from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from ..sockets.stream import DatagramStream
 from ..veth.wire import VethEnd

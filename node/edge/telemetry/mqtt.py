@@ -15,7 +15,7 @@ from collections.abc import Callable
 
 import aiomqtt
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...config import NodeConfig
 from ...interfaces import Clock, Telemetry

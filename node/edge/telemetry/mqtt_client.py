@@ -5,7 +5,7 @@ from typing import Any
 
 import aiomqtt
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 
 def client(broker: str, **options: Any) -> aiomqtt.Client:

@@ -1,6 +1,6 @@
 """Appends the output of a node's containers to journal files, one event per line.
 
-A process that wants the output, called a follower (shoal/cluster/testbed/output_follower.py), creates a file
+A process that wants the output, called a follower (shoal/engines/live/output_follower.py), creates a file
 in the node's folder output-journals, and keeps it locked. The file can be read even while the node is frozen
 or dead, and a restarted node reopens it before any container runs.
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import grpc
 
-from shoal.machine.installation import manual_page
+from shoal.system.machine.installation import manual_page
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from ...errors import Unavailable

@@ -10,7 +10,7 @@ import ssl
 from collections.abc import Sequence
 
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 from ...config import AUTHORITIES, CERTIFICATE, KEY
 from ...errors import Unavailable

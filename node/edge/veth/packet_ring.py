@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import cycle
 
-from shoal.linux.memory_order import Barrier, memory_barrier
+from shoal.system.linux.memory_order import Barrier, memory_barrier
 
 from .virtio import VIRTIO_HEADER_BYTES
 

@@ -8,7 +8,6 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import CERTIFICATES_VARIABLE, DEFAULT_CERTIFICATES, suggested_certs_command
 from shoal.cli.output import (
     CommandGroup,
     combine_click_options,
@@ -17,7 +16,12 @@ from shoal.cli.output import (
     print_next_step,
     print_table,
 )
-from shoal.machine.installation import manual_page
+from shoal.system.advice.suggestions import (
+    CERTIFICATES_VARIABLE,
+    DEFAULT_CERTIFICATES,
+    suggested_certs_command,
+)
+from shoal.system.machine.installation import manual_page
 lazy from shoal.cluster.authority import (
     IssuedCertificate,
     create_certificate_authority,

@@ -8,7 +8,6 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.commands import chaos_custom
 from shoal.cli.fault_injection import (
     aim_at_site_members,
@@ -31,6 +30,7 @@ from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS
 from shoal.scenario.schema.site_members import ETCD, all_others
 from shoal.scenario.schema.values import Seconds
+from shoal.system.advice.suggestions import suggested_command
 
 STILL_READY = "The store is still reached, so the swarm shows Ready: --unplug cuts that, too."
 

@@ -7,7 +7,6 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.fault_injection import duration_option, fault_command_decorator
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import FRACTION, SPAN, TIME
@@ -26,6 +25,7 @@ from shoal.scenario.schema.fault_steps import (
 )
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
+from shoal.system.advice.suggestions import suggested_command
 
 
 @click.command()

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import manual_epilog, name_option, print_next_step
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cluster.remote import connect
 
 

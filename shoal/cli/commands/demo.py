@@ -6,13 +6,6 @@ import time
 
 import click
 
-from shoal.advice.suggestions import (
-    DEFAULT_CLUSTER,
-    docker_env_command,
-    export_path_command,
-    is_shoal_on_path,
-    suggested_command,
-)
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.tour.guide import Tour, TourEnded
 from shoal.cli.tour.scenes import SCENES
@@ -22,7 +15,14 @@ from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
-from shoal.machine.installation import manual_page
+from shoal.system.advice.suggestions import (
+    DEFAULT_CLUSTER,
+    docker_env_command,
+    export_path_command,
+    is_shoal_on_path,
+    suggested_command,
+)
+from shoal.system.machine.installation import manual_page
 
 CLUSTER = "demo"
 OF_TOUR = "tour"

@@ -4,7 +4,6 @@ import shlex
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_error
 from shoal.cli.stopping import describe_deletion, suggest_unsetting_docker_host
@@ -16,6 +15,7 @@ from shoal.cluster.record import (
     cluster_names,
     load,
 )
+from shoal.system.advice.suggestions import suggested_command
 
 
 @click.command()

@@ -4,10 +4,10 @@ import shlex
 
 import click
 
-from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.record import require_cluster, stopped_advice
+from shoal.system.advice.suggestions import docker_env_command, suggested_command
 
 
 @click.command()

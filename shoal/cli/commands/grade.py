@@ -16,8 +16,8 @@ lazy from shoal.course.teacher import formats, pages
 lazy from shoal.course.teacher.autograder import write_autograder
 lazy from shoal.course.teacher.classroom import ClassGrader, describe_skipped_file
 lazy from shoal.course.teacher.exports import find_submissions
+lazy from shoal.engines.search.pools.dask_pool import dask_executor
 lazy from shoal.judge.values import counted
-lazy from shoal.pools.dask_pool import dask_executor
 
 MISTAKES_SHOWN = 3
 

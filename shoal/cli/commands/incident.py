@@ -7,7 +7,6 @@ import click
 from click.shell_completion import CompletionItem
 lazy import msgspec
 
-from shoal.advice.suggestions import export_path_command, is_shoal_on_path, suggested_command
 from shoal.cli.output import (
     CommandGroup,
     json_option,
@@ -19,13 +18,14 @@ from shoal.cli.output import (
 )
 from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
-lazy from shoal.cluster.testbed.play import play as play_live
+from shoal.system.advice.suggestions import export_path_command, is_shoal_on_path, suggested_command
+lazy from shoal.engines.live.play import play as play_live
+lazy from shoal.engines.simulator.explore import explore
+lazy from shoal.engines.simulator.play import play
 lazy from shoal.report.summary import format_timed_event, summary
 lazy from shoal.scenario.incidents.incident import Incident, WalkthroughCommand, incident, names
 lazy from shoal.scenario.results.result import Result
 lazy from shoal.scenario.schema.model import Scenario
-lazy from shoal.simulator.explore import explore
-lazy from shoal.simulator.play import play
 
 WIDTH_MAX = 96
 

@@ -10,10 +10,10 @@ from shoal.cli.output import json_option, print_error
 from shoal.judge import edn
 from shoal.judge.isolation.levels import LEVELS
 from shoal.judge.jepsen import BadHistory, escape_surrogates, freeze_json
-from shoal.scenario.models.foreign import NAMES, judge_history_file
+from shoal.scenario.workload_models.foreign import NAMES, judge_history_file
 lazy from shoal.judge.verdict import Verdict
+lazy from shoal.play.workload.kept import judge_saved_run
 lazy from shoal.report.summary import verdict_line, verdict_reason_lines, workload_lines
-lazy from shoal.scenario.workload.kept import judge_saved_run
 
 
 def _parse_initial_value(_context: object, _option: object, text: str | None) -> Any:

@@ -12,14 +12,14 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from shoal.advice.suggestions import CLUSTER_VARIABLE, docker_env_command, suggested_command
 from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors, print_grade
 from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, run_answer
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
 from shoal.course.students import LANGUAGES, STUDENT
-from shoal.machine.installation import manual_page
+from shoal.system.advice.suggestions import CLUSTER_VARIABLE, docker_env_command, suggested_command
+from shoal.system.machine.installation import manual_page
 lazy from shoal.cli.in_container import compose_hosts
 lazy from shoal.cluster.lifecycle import delete
 lazy from shoal.cluster.record import NAME, ClusterError
@@ -30,8 +30,8 @@ lazy from shoal.course.loading.load import LABS, ORDER, built_in_labs, find, loa
 lazy from shoal.course.shell import find_docker
 lazy from shoal.course.teacher.verify import SOLUTION, untested_checks, verify, wrong_answers
 lazy from shoal.course.workplace import TEXT, StudentLabFolder
+lazy from shoal.engines.search.pools.process_pool import play_seeds
 lazy from shoal.judge.values import counted
-lazy from shoal.pools.process_pool import play_seeds
 
 TEMPLATES = {"commands": "template", "program": "template-program", "image": "template-image"}
 """The folder in labs/ for each kind of lab."""

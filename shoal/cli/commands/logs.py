@@ -9,13 +9,13 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import json_option, name_option, print_next_step
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
 from shoal.cluster.record import ClusterError, require_cluster, require_running_cluster
 from shoal.node.edge.telemetry.log_lines import format_json_log_line, format_text_log_line, read
 from shoal.node.settings import LOG_LEVELS
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cli.node_calls import call_nodes
 lazy from shoal.cluster.hosts.host import Host, open_host
 

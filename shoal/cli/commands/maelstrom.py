@@ -9,7 +9,6 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import (
     CommandGroup,
@@ -19,19 +18,20 @@ from shoal.cli.output import (
 )
 from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
-from shoal.maelstrom.adversary import LASTING_KINDS
-from shoal.maelstrom.faults import KINDS
-from shoal.maelstrom.programs.choice import ProgramInvocation
-from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
-lazy from shoal.advice import borrowed_packages
+from shoal.course.maelstrom.adversary import LASTING_KINDS
+from shoal.course.maelstrom.faults import KINDS
+from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cli.maelstrom_runs import MaelstromTestRunner
 lazy from shoal.cluster.record import ClusterError, load
-lazy from shoal.maelstrom.network import Latency
-lazy from shoal.maelstrom.programs.choose import choose
-lazy from shoal.maelstrom.programs.launcher import StartError
-lazy from shoal.maelstrom.real_time_gaps import why_not_in_containers
-lazy from shoal.maelstrom.workloads.workload import Options
+lazy from shoal.course.maelstrom.network import Latency
+lazy from shoal.course.maelstrom.programs.choose import choose
+lazy from shoal.course.maelstrom.programs.launcher import StartError
+lazy from shoal.course.maelstrom.real_time_gaps import why_not_in_containers
+lazy from shoal.course.maelstrom.workloads.workload import Options
 lazy from shoal.node.errors import Failed
+lazy from shoal.system.advice import borrowed_packages
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",

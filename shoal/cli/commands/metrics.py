@@ -5,11 +5,11 @@ from contextlib import closing
 import click
 lazy import yaml
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import manual_epilog, name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.hosts.logs import METRICS_USER, metrics_address
 from shoal.cluster.record import Cluster, require_live_cluster
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cluster.hosts.host import open_host
 
 

@@ -7,13 +7,13 @@ from typing import Literal
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import name_option, print_next_step
 from shoal.cli.parameter_types import NODE_OR_SITE, TIME
 from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError, NodeEntry, require_running_cluster
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.site_members import hosts_named
+from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cli.node_calls import call_node
 
 POLL_S = 0.1

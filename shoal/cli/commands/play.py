@@ -21,15 +21,15 @@ lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.live_runs import LiveScenarioRunner
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.terminal import StatusLine
-lazy from shoal.cluster.testbed.compose.runner import read_model
-lazy from shoal.cluster.testbed.play import play
+lazy from shoal.engines.live.compose.runner import read_model
+lazy from shoal.engines.live.play import play
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.scenario.files.compose_files import is_compose_project
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.scenario.results.result import Result
 lazy from shoal.scenario.schema.model import Scenario
 lazy from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-lazy from shoal.scenario.worlds.testbed import Unsupported
+lazy from shoal.testbed.interface import Unsupported
 
 FUSE_DEVICE = "/dev/fuse"
 

@@ -5,7 +5,6 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cluster.engine_client import (
     container_name_from_list_entry,
@@ -14,6 +13,7 @@ from shoal.cluster.engine_client import (
 )
 from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.model.address import join_address_and_port
+from shoal.system.advice.suggestions import docker_env_command, suggested_command
 
 COLUMNS = ("HOST", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
 

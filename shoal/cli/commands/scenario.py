@@ -7,18 +7,18 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import CommandGroup, json_option, print_error, print_json, print_next_step, print_table
-lazy from shoal.cluster.testbed.compose.runner import InvalidComposeProject, read_model
-lazy from shoal.scenario.compose.servers import ready_client_suggestions
+from shoal.system.advice.suggestions import suggested_command
+lazy from shoal.docker.compose.servers import ready_client_suggestions
+lazy from shoal.engines.live.compose.runner import InvalidComposeProject, read_model
+lazy from shoal.play.checks.invariants.catalogue import KINDS
 lazy from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
 lazy from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
 lazy from shoal.scenario.files.node_settings import setting_notices
 lazy from shoal.scenario.files.projects import read_project_with_default_variables
-lazy from shoal.scenario.invariants.catalogue import KINDS
 lazy from shoal.scenario.schema.json_schema import schema as described
 lazy from shoal.scenario.schema.model import Scenario
-lazy from shoal.scenario.worlds.testbed import Unsupported
+lazy from shoal.testbed.interface import Unsupported
 
 
 @click.group(cls=CommandGroup)

@@ -8,7 +8,6 @@ from typing import Any
 import click
 lazy from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.exit_codes import report_error
 from shoal.cli.output import (
     allow_local_option,
@@ -26,17 +25,18 @@ from shoal.cli.seeds import (
     with_accepted_ids,
 )
 from shoal.cli.terminal import StatusLine, print_stderr_line
-from shoal.machine.architecture import why_no_guest_kernel
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine.architecture import why_no_guest_kernel
 lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.debug import run_to_debug_prompt
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
 lazy from shoal.engines.choice import create_engine
 lazy from shoal.engines.engine import Engine, EngineOptions
-lazy from shoal.engines.guest import GuestKernelEngine
+lazy from shoal.engines.guest.choice import choose_engine, load_scenario_and_choose_engine, require_engine
+lazy from shoal.engines.guest.engine import GuestKernelEngine
+lazy from shoal.engines.guest.progress import Progress
 lazy from shoal.engines.python_warning import warn_in_command
-lazy from shoal.guest.choice import choose_engine, load_scenario_and_choose_engine, require_engine
-lazy from shoal.guest.progress import Progress
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
 lazy from shoal.scenario.files.compose_files import is_compose_project
@@ -44,7 +44,7 @@ lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.results import guest_run
 lazy from shoal.scenario.results.result import Result
 lazy from shoal.scenario.schema.model import Scenario
-lazy from shoal.scenario.worlds.testbed import Unsupported
+lazy from shoal.testbed.interface import Unsupported
 
 _PROMPT = (
     "opens a prompt in a single run",

@@ -9,7 +9,6 @@ import click
 lazy from rich.console import Group
 lazy from rich.table import Table
 
-from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli import service_status, site_status
 from shoal.cli.output import (
     build_table,
@@ -23,6 +22,7 @@ from shoal.cli.output import (
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
 from shoal.node.model.network import lan_address6
+from shoal.system.advice.suggestions import docker_env_command, suggested_command
 lazy from shoal.cli.node_status import node_statuses, query_statuses
 lazy from shoal.cluster.health import describe_failed_processes
 

@@ -3,12 +3,12 @@
 import click
 import msgspec
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.node_calls import call_node
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_running_cluster
+from shoal.system.advice.suggestions import suggested_command
 
 
 @click.command()

@@ -6,7 +6,6 @@ import sys
 import click
 import msgspec
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.machine_trace import trace_from_machine
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, warn_of_slow_path
 from shoal.cli.packet_trace import trace
@@ -15,6 +14,7 @@ from shoal.cli.trace_text import format_path, warnings_about, wrap_to_width
 from shoal.cluster.capture.hops import Hop
 from shoal.cluster.engine_client import list_node_containers, resolve_container_names
 from shoal.cluster.record import require_running_cluster
+from shoal.system.advice.suggestions import suggested_command
 
 
 @click.command()

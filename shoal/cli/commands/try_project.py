@@ -9,7 +9,7 @@ from shoal.cli.output import json_option, local_images_option, print_error, pyth
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.results import FILE, ResultWriter, junit_option
 lazy from shoal.cli.try_runs import TryCommand, terminal_progress
-lazy from shoal.scenario.worlds.testbed import Unsupported
+lazy from shoal.testbed.interface import Unsupported
 lazy from shoal.trial.entry import ProjectTrial, TryCommandOptions
 
 

@@ -10,7 +10,6 @@ import click
 from click.core import ParameterSource
 lazy from rich.live import Live
 
-from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
@@ -22,15 +21,20 @@ from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, cluster_names, load
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.scenario.files.node_settings import announce_settings
+from shoal.system.advice.suggestions import docker_env_command, suggested_command
 from shoal.web.address import serve_live_page_on_demand
-lazy from shoal.advice.borrowed_packages import OPTION, describe_borrowed_packages, find_users_environment
 lazy from shoal.cli.commands.status import gather_status, render_status
 lazy from shoal.cli.rich_console import RichConsole
-lazy from shoal.cluster.simulated import lifecycle as simulated_lifecycle
-lazy from shoal.cluster.simulated import recording
+lazy from shoal.engines.simulator.cluster import lifecycle as simulated_lifecycle
+lazy from shoal.engines.simulator.cluster import recording
 lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.files.sites_file import load_topology
 lazy from shoal.scenario.schema.topology import SETTING, settings_for
+lazy from shoal.system.advice.borrowed_packages import (
+    OPTION,
+    describe_borrowed_packages,
+    find_users_environment,
+)
 
 
 @click.command()

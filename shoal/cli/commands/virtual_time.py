@@ -4,14 +4,13 @@ import time
 
 import click
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.command import WAIT_S_MAX
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_running_cluster
-from shoal.cluster.simulated.lifecycle import (
+from shoal.engines.simulator.cluster.lifecycle import (
     END,
     START,
     checkpoint_names,
@@ -20,6 +19,7 @@ from shoal.cluster.simulated.lifecycle import (
     resume_at,
     save_work_before_rewind,
 )
+from shoal.system.advice.suggestions import suggested_command
 
 STEP_S = 60.0
 """Virtual seconds between two reports of progress."""

@@ -20,7 +20,7 @@ lazy from shoal.engines.engine import sim_command_for
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
-lazy from shoal.scenario.faults.chaos import generate_scenario_for_seed
+lazy from shoal.play.faults.chaos import generate_scenario_for_seed
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.web.address import open_live_page_socket
 lazy from shoal.web.server import LivePageServer

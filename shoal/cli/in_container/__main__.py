@@ -21,7 +21,6 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER, SCRIPT, suggested_command
 from shoal.cli.in_container import certificates, compose_hosts, layout
 from shoal.cli.in_container.cluster_keys import provide_keys
 from shoal.cli.in_container.host_watcher import HostWatcher
@@ -40,9 +39,10 @@ from shoal.cluster.record import (
     require_running_cluster,
 )
 from shoal.cluster.stored_data import find_resumable_cluster
-from shoal.machine import descriptor_limit, timeouts
 from shoal.node.edge.http.access_control import tls_server_context
 from shoal.node.edge.sockets.address_discovery import discover_node_address
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER, SCRIPT, suggested_command
+from shoal.system.machine import descriptor_limit, timeouts
 from shoal.web.address import PORTS_VARIABLE, port_range_from_env
 
 READY = Path(tempfile.gettempdir(), "shoal-ready")

@@ -4,7 +4,6 @@ import os
 from contextlib import suppress
 lazy import asyncio
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cli.in_container.layout import BROKER, HOST_KEYS, STORE_VARIABLE, console_keys
 from shoal.cluster.lifecycle import check_name_is_free, delete
 from shoal.cluster.record import (
@@ -17,6 +16,7 @@ from shoal.cluster.record import (
     load,
     require_running_cluster,
 )
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER
 from shoal.web.address import serve_live_page_on_demand
 lazy from shoal.cluster import remote
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 from shoal.cli.in_container.layout import CERTIFIED_SUBNET, HOST_KEYS, HOSTS_NAME, STORE_NAME, subnet_around
 from shoal.cluster.record import METRICS_PASSWORD, NODES_MAX, ClusterError
-from shoal.machine import timeouts
 from shoal.node.config import CONTROL_PORT, ConfigError
 from shoal.node.edge.fast_path import process as fast_path
 from shoal.node.edge.sockets.address_discovery import discover_node_address, resolve_auto_settings
 from shoal.node.settings import AUTO
+from shoal.system.machine import timeouts
 lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.files.sites_file import load_topology
 lazy from shoal.scenario.schema.topology import settings_for

@@ -7,7 +7,6 @@ common name, so the addresses that the cluster knows count as well.
 import asyncio
 import socket
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cli.in_container.compose_hosts import connected_cluster
 from shoal.cli.in_container.layout import HOSTS_NAME, console_keys
 from shoal.cli.in_container.published_ports import LocalhostPorts
@@ -18,6 +17,7 @@ from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.status import NodeStatus
+from shoal.system.advice.suggestions import DEFAULT_CLUSTER
 
 POLL_S = 0.25
 

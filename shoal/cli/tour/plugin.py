@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoal.cli.tour.guide import Tour
 from shoal.cluster.processes import MARKER
-from shoal.machine.installation import installed_path
+from shoal.system.machine.installation import installed_path
 
 EXAMPLE = installed_path("deploy/plugins/example.py")
 

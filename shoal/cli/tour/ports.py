@@ -4,7 +4,7 @@ from http.client import HTTPException
 from urllib.request import ProxyHandler, build_opener
 
 from shoal.cli.tour.guide import Tour
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 
 PORT = 18080
 TIMEOUT_S = 5.0

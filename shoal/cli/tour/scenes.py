@@ -17,11 +17,11 @@ from shoal.cluster.connections import etcdctl_path_and_environment
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError
 from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import EXPLANATIONS
+from shoal.system.machine import timeouts
 
 NODES = ("node-1", "node-2", "node-3")
 PARTITION_S = 3.0

@@ -12,12 +12,12 @@ import msgspec
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.hosts.output import listen_for_call_reports
 from shoal.cluster.record import ClusterError
-from shoal.decoding import prepared
 from shoal.node.chaos.calls.reports import Report
 from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
+from shoal.system.decoding import prepared
 
 _decode = msgspec.json.Decoder(prepared(list[Report])).decode
 

@@ -8,7 +8,7 @@ its inode with the copy. So nothing needs to be restored after a crash. The one 
 report, which a new report replaces. `share` ends this protection.
 
 A new file has one inode on both sides if they are on one disk, so only its name must be passed on. Shoal
-waits for that before it forwards data between the machine and a container (node/edge/keeper/sync_barrier.py).
+waits for that before it forwards data between the machine and a container (node/keeper/sync_barrier.py).
 
 An overlay would spare the copying. But each host would have its own, and none would see her later changes.
 

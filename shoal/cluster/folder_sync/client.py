@@ -12,15 +12,15 @@ from typing import Any
 
 from shoal.cluster.directories import home, make_private_directory
 from shoal.cluster.folder_sync import server
-from shoal.linux import crun
-from shoal.machine import timeouts
-from shoal.node.edge.keeper import user_ids
+from shoal.node.keeper import user_ids
 from shoal.node.model.mount import KEPT
+from shoal.system.linux import crun
+from shoal.system.machine import timeouts
 
 _PROGRAM = f"""\
 import json, sys
 sys.path.insert(0, sys.argv[1])
-from shoal.linux.crun import enter_user_and_network_namespaces
+from shoal.system.linux.crun import enter_user_and_network_namespaces
 if maps := json.loads(sys.argv[2]):
     enter_user_and_network_namespaces(*maps)  # before an import can start a thread
 from {server.__name__} import serve

@@ -11,7 +11,7 @@ from shoal.cluster.folder_sync.belonging import folders_above
 from shoal.cluster.folder_sync.folder import SyncedFolder
 from shoal.cluster.folder_sync.tree import Entry, Tree, is_file, is_folder
 from shoal.cluster.folder_sync.watches import WATCHES_AT_START, Watches
-from shoal.machine.room import free_disk_bytes
+from shoal.system.machine.room import free_disk_bytes
 
 RESERVE_BYTES = 500 << 20
 """What a copy leaves free, or a tenth of the free space if that is less."""

@@ -16,7 +16,7 @@ from shoal.cluster.folder_sync.belonging import Belonging, folders_above, is_cac
 from shoal.cluster.folder_sync.reports import is_test_report
 from shoal.cluster.folder_sync.tree import Entry, Tree, has_changed, is_file, is_folder, is_same_inode
 from shoal.cluster.folder_sync.watches import Change, Watches
-from shoal.linux import inotify
+from shoal.system.linux import inotify
 
 LARGE_BYTES = 8 << 20
 """Between two disks, a larger file that is still being written is passed on only now and then."""

@@ -19,8 +19,8 @@ from shoal.cluster.folder_sync import filling
 from shoal.cluster.folder_sync.folder import SyncedFolder
 from shoal.cluster.folder_sync.kept import KeptRun
 from shoal.cluster.folder_sync.watches import Watches
-from shoal.linux import inotify
 from shoal.node.edge.sockets import unix_socket
+from shoal.system.linux import inotify
 
 POLL_S = 0.5
 REST_S = 0.005

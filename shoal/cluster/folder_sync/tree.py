@@ -12,8 +12,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from shoal.linux import syscalls
-from shoal.linux.reserved_space import data_extents
+from shoal.system.linux import syscalls
+from shoal.system.linux.reserved_space import data_extents
 
 CHUNK_BYTES = 1 << 20
 _ABSENT = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)

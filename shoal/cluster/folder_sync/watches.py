@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from shoal.cluster.folder_sync.tree import Tree
-from shoal.linux import inotify
+from shoal.system.linux import inotify
 
 WATCHES_MAX = 6000
 """Leaves the user's other programs some of the 8192 watches that she has at least."""

@@ -14,9 +14,9 @@ from shoal.cluster.hosts import protocol
 from shoal.cluster.hosts.clock import ClockReading, HostClock
 from shoal.cluster.hosts.protocol import Request, Response
 from shoal.cluster.record import ClusterTimedOut, NodeEntry, operator_certificates
-from shoal.decoding import prepared
-from shoal.machine import timeouts
 from shoal.node.errors import TimedOut
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 ANSWER_S = 15.0
 SLOW_METHODS = ("kill", "restart")

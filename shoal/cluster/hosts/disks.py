@@ -1,16 +1,16 @@
-"""Injects faults into the data folders of one node of this machine (see node/edge/keeper/disk/)."""
+"""Injects faults into the data folders of one node of this machine (see node/keeper/disk/)."""
 
 import itertools
 import shutil
 import time
 from pathlib import Path
 
-from shoal.machine import timeouts
 from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.disk_faults.ext4 import DiskModel
-from shoal.node.edge.keeper.disk import copies, seen_calls, status, sync_relay
-from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
-from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
+from shoal.node.keeper.disk import copies, seen_calls, status, sync_relay
+from shoal.node.keeper.disk.crash_files import CrashPointFile
+from shoal.node.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
+from shoal.system.machine import timeouts
 
 WRITE_BACK_S = 10.0
 

@@ -21,8 +21,8 @@ from shoal.cluster.hosts.client import describe_unreachable_host
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.kvstore.errors import StoreError
-from shoal.machine import descriptor_limit, timeouts
 from shoal.node.edge.sockets import unix_socket
+from shoal.system.machine import descriptor_limit, timeouts
 
 POLL_S = 2.0
 """The interval of the checks whether the cluster's folder has been deleted."""

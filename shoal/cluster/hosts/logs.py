@@ -6,9 +6,9 @@ lazy import urllib.request
 
 from shoal.cluster.log_files import NodeLogFollower
 from shoal.cluster.record import ClusterError, is_disk_full
-from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
 from shoal.node.text import decode_text
+from shoal.system.machine import timeouts
 
 METRICS_S = 5.0
 METRICS_USER = "shoal"

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-lazy from shoal.node.edge.keeper.disk.requests import check_fuse_device
+lazy from shoal.node.keeper.disk.requests import check_fuse_device
 
 
 class HostMachine:

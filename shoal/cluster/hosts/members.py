@@ -15,17 +15,17 @@ from shoal.cluster.hosts import protocol, relay
 from shoal.cluster.hosts.client import describe_unreachable_host
 from shoal.cluster.hosts.power import SHARED_SETTINGS, HostDescription
 from shoal.cluster.record import BROKER_SOCKET, METRICS_PASSWORD, Cluster, ClusterError, NodeEntry
-from shoal.decoding import prepared
 from shoal.kvstore.store import Store
-from shoal.machine import timeouts
-from shoal.machine.installation import manual_page
 from shoal.node.config import ConfigError, NodeConfig
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.member import Member, NodeRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import decode
-from shoal.versions.release import current_release
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
+from shoal.system.machine.installation import manual_page
+from shoal.system.versions.release import current_release
 
 ANSWER_S, AGAIN_S = 6.0, 1.0
 """How long a host may take to answer, and how long if it did not answer the last time."""

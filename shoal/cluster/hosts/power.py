@@ -8,7 +8,7 @@ import msgspec
 
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import NodeEntry, State
-from shoal.versions.release import current_release
+from shoal.system.versions.release import current_release
 
 _PLAIN_SETTINGS = ("cluster", "underlay_address", "control_port", "metrics_port", "lease_s", "broker")
 SHARED_SETTINGS = (*_PLAIN_SETTINGS, "topology")

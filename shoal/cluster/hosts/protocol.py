@@ -22,8 +22,8 @@ from shoal.cluster.hosts.machine import HostMachine
 from shoal.cluster.hosts.output import HostOutput
 from shoal.cluster.hosts.power import HostPower
 from shoal.cluster.record import ClusterError, ClusterTimedOut
-from shoal.decoding import prepared
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
+from shoal.system.decoding import prepared
 
 CALLS = "shoal-host/1"
 PARTS: dict[str, type] = {

@@ -13,14 +13,14 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.engine_client import NOT_RELAYED
 from shoal.cluster.hosts import protocol
 from shoal.cluster.record import ClusterError, NodeEntry, operator_certificates
-from shoal.machine import timeouts
 from shoal.node.api.http import json_bytes
 from shoal.node.edge.tls.transport import TlsTransport
 from shoal.node.stack.relay import copy
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine import timeouts
 
 CHUNK_BYTES = 64 * 1024
 CONNECTIONS_MAX = 512

@@ -19,11 +19,11 @@ from shoal.cluster.hosts import protocol, relay
 from shoal.cluster.hosts.host import Host, open_host
 from shoal.cluster.hosts.protocol import Request, Response
 from shoal.cluster.record import ClusterError, require_running_cluster
-from shoal.decoding import prepared
-from shoal.machine import descriptor_limit
 from shoal.node.edge.http.access_control import tls_server_context
 from shoal.node.edge.tls.authorization import authorize_engine_api_client
 from shoal.node.errors import Forbidden
+from shoal.system.decoding import prepared
+from shoal.system.machine import descriptor_limit
 
 OpenHost = Callable[[], Host]
 

@@ -33,12 +33,12 @@ from shoal.cluster.log_files import NodeLogFollower
 from shoal.cluster.processes import fork, identify_process
 from shoal.cluster.record import ClusterError, ClusterTimedOut, NodeEntry
 from shoal.cluster.supervisor_client import log_tail
-from shoal.linux import syscalls
-from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
 from shoal.node.edge import process
 from shoal.node.edge.http.join_client import certificates_after_joining
 from shoal.node.edge.telemetry.log_output import STANDARD_OUTPUT
+from shoal.system.linux import syscalls
+from shoal.system.machine import timeouts
 
 Order = Literal["report", "expect the end", "start"]
 SIGNALS = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT)

@@ -17,7 +17,6 @@ from functools import partial
 
 from aetcd import rpc
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import address_in_block, etcd_address
 from shoal.cluster.live.cluster_etcd import etcd_binary_of_cluster
 from shoal.cluster.live.enrolments import change_store_of_node
@@ -28,10 +27,11 @@ from shoal.cluster.record import Cluster, ClusterError
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.etcd import CALL_TIMEOUT_S
 from shoal.kvstore.etcd_connection import EtcdConnection
-from shoal.linux import crun, namespaces
-from shoal.linux.links import set_link_up
-from shoal.machine import timeouts
 from shoal.node.edge.tls.credentials import load_node_credentials
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.linux import crun, namespaces
+from shoal.system.linux.links import set_link_up
+from shoal.system.machine import timeouts
 
 UNUSED_KEY = b"/shoal/unused"
 

@@ -6,13 +6,13 @@ A binary that Shoal has downloaded is linked into the cluster's directory, becau
 import shutil
 from pathlib import Path
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.layout import etcd_data_directories
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.live.etcd_binary import EtcdFailed
-from shoal.cluster.live.versions import ProgramVersionUnknown, format_version, read_program_version
+from shoal.cluster.live.program_versions import ProgramVersionUnknown, format_version, read_program_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
-from shoal.machine import durable_files
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine import durable_files
 
 KEPT = "programs/etcd"
 

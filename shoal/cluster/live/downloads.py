@@ -7,13 +7,13 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.advice.packages import LinuxDistribution
-from shoal.advice.suggestions import suggested_command
-from shoal.machine.cache import cache_folder
-from shoal.node.edge.builtin_images.apt import AptRunner
+from shoal.node.builtin_images.apt import AptRunner
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.scenario.files.node_settings import INTERNET, has_internet
-lazy from shoal.node.edge.builtin_images.layers import build_folder_once
+from shoal.system.advice.packages import LinuxDistribution
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.machine.cache import cache_folder
+lazy from shoal.node.builtin_images.layers import build_folder_once
 
 RETRY_S = 24 * 3600
 """How long a failed download is not repeated. Without a network, an attempt can take a minute."""

@@ -19,9 +19,9 @@ from shoal.cluster.live.etcd_binary import EtcdFailed as EtcdFailed
 from shoal.cluster.live.etcd_binary import choose_etcd_binary
 from shoal.cluster.live.etcd_binary import find_binary as find_binary
 from shoal.cluster.processes import port_bind_error
-from shoal.machine import timeouts
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
-from shoal.node.edge.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
+from shoal.node.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
+from shoal.system.machine import timeouts
 
 POLL_S = 0.01
 STOP_S = 1.0

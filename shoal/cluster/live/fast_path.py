@@ -9,10 +9,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from shoal.cluster import processes
-from shoal.machine import timeouts
 from shoal.node.edge.fast_path.client import FastPathConnection
 from shoal.node.edge.fast_path.process import SOCKET, listen, serve
-from shoal.node.edge.keeper import messages
+from shoal.node.keeper import messages
+from shoal.system.machine import timeouts
 
 ANSWER_S = 2.0
 

@@ -15,12 +15,12 @@ from shoal.cluster.record import Cluster
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Store
-from shoal.machine import timeouts
 from shoal.node.edge import held_leases
-from shoal.node.edge.keeper.disk.fault_files import FAULTS
+from shoal.node.keeper.disk.fault_files import FAULTS
 from shoal.node.services.orchestrator.resume import mark_returning_tasks
 from shoal.node.state.keys import ROOT
 from shoal.node.state.view import View
+from shoal.system.machine import timeouts
 
 
 def end_last_run(cluster: Cluster, prepare_child: Callable[[], None]) -> None:

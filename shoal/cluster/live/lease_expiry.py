@@ -16,9 +16,9 @@ import msgspec
 
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import ProcessIdentity, fork, is_process_alive
-from shoal.decoding import prepared
-from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 lazy from shoal.kvstore.etcd import EtcdStore
 lazy from shoal.kvstore.store import Store
 lazy from shoal.node.edge.held_leases import FOLDER, LeaseRevocationInfo, revoke

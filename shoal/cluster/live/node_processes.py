@@ -21,10 +21,10 @@ from shoal.cluster.processes import (
     wait_until_processes_idle,
 )
 from shoal.cluster.record import NodeEntry
-from shoal.machine import timeouts
 from shoal.node.config import WAS_PAUSED, NodeConfig
-from shoal.node.edge.keeper.disk import status
 from shoal.node.edge.keeper_client.start import is_keeper_command_for_node
+from shoal.node.keeper.disk import status
+from shoal.system.machine import timeouts
 
 PAUSED = "paused"
 """The marker file of a node that Shoal has frozen, which tells that apart from anybody else's SIGSTOP."""

@@ -9,11 +9,11 @@ import sys
 from pathlib import Path
 
 from shoal.cluster.live import compose_binary, downloads, etcd_binary
-from shoal.machine.cache import cache_folder
-from shoal.node.edge.builtin_images import programs
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
+from shoal.node.builtin_images import programs
+from shoal.node.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import NodeError
 from shoal.scenario.files.node_settings import INTERNET
+from shoal.system.machine.cache import cache_folder
 
 PROGRAMS = Path(sys.executable).parent
 

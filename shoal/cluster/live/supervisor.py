@@ -37,9 +37,9 @@ from shoal.cluster.locks import lock_cluster_directory
 from shoal.cluster.processes import fork, identify_process, send_signal
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.cluster.stored_data import has_data
-from shoal.linux.syscalls import pidfd_open
 from shoal.node.config import LanNeighborAddresses
-from shoal.versions.code_digest import code_digest
+from shoal.system.linux.syscalls import pidfd_open
+from shoal.system.versions.code_digest import code_digest
 lazy from shoal.cluster.authority import create_credentials, sync_credentials
 lazy from shoal.cluster.live.address_move import complete_move
 lazy from shoal.cluster.live.last_run import end_last_run

@@ -10,28 +10,28 @@ from urllib.parse import quote
 
 from msgspec.structs import asdict, replace
 
-from shoal.advice.suggestions import suggested_command
-from shoal.cluster.simulated.recording import InitialState
 from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.checks.dead_containers import describe_deaths, find_deaths
 from shoal.course.checks.packet_looks import command_to_look_at
 from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
+from shoal.docker.deployment.client import DockerClient, error_message
+from shoal.engines.simulator.cluster.recording import InitialState
+from shoal.engines.simulator.stub_gaps import REMEDY
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
-from shoal.scenario.docker.client import DockerClient, error_message
+from shoal.play.checks.expectations import FailedProbe
+from shoal.play.checks.invariants.catalogue import create_invariants
+from shoal.play.checks.invariants.runner import INTERVAL_S
+from shoal.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
 from shoal.scenario.files.write import scenario_to_yaml
-from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.observers.expectations import FailedProbe
-from shoal.scenario.observers.invariant_runner import INTERVAL_S
-from shoal.scenario.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
 from shoal.scenario.results.gaps import verdict_despite
 from shoal.scenario.schema.model import Scenario, fault_duration_of
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import StepFailed, Testbed
-from shoal.simulator.stub_gaps import REMEDY
+from shoal.system.advice.suggestions import suggested_command
+from shoal.testbed.interface import StepFailed, Testbed
 
 VALUE_CHARACTERS_MAX = 200
 NOT_STARTED = "The containers of the lab must start with your image."

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
-from shoal.scenario.worlds.transcript import ContainerOutput
+from shoal.testbed.exits import FATAL_SIGNALS, ProgramExit
+from shoal.testbed.transcript import ContainerOutput
 
 LINES_MAX, LINE_CHARACTERS_MAX = 8, 200
 """The end of a container's output usually has its error. More would crowd out the rest of the feedback."""

@@ -4,10 +4,10 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 
+from shoal.course.maelstrom.messages import Body, Message, is_client, payload_fields_of
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.values import canonical_json
 from shoal.judge.verdict import Finding, Verdict
-from shoal.maelstrom.messages import Body, Message, is_client, payload_fields_of
 
 NETWORK = "network"
 """The client of observed answers, in the history that a rule gets."""

@@ -14,26 +14,30 @@ from shoal.course.checks.rules import RulesFileErrorMessage, make_history_checke
 from shoal.course.checks.searches import SearchCoverage
 from shoal.course.grade import ConditionOutcome
 from shoal.course.lab import Condition, Lab, LabError, LabRunConfig
+from shoal.course.maelstrom import steps
+from shoal.course.maelstrom.messages import Message
+from shoal.course.maelstrom.network import Latency
+from shoal.course.maelstrom.play import play
+from shoal.course.maelstrom.programs.choose import ProgramInvocation
+from shoal.course.maelstrom.questions import WRONG
+from shoal.course.maelstrom.real_time_gaps import (
+    dropped_in_real_time,
+    verdict_despite_delay,
+    why_not_in_containers,
+)
+from shoal.course.maelstrom.result import Result
+from shoal.course.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
+from shoal.course.maelstrom.schedules.frontier import ScheduleFrontier
+from shoal.course.maelstrom.schedules.schedule import Schedule, format_schedule
+from shoal.course.maelstrom.script import step_of_finding
+from shoal.course.maelstrom.settings import Limits, Settings
+from shoal.course.maelstrom.workloads.workload import Options
+from shoal.engines.search.runs import confirm_by_replay
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
-from shoal.maelstrom import steps
-from shoal.maelstrom.messages import Message
-from shoal.maelstrom.network import Latency
-from shoal.maelstrom.play import play
-from shoal.maelstrom.programs.choose import ProgramInvocation
-from shoal.maelstrom.questions import WRONG
-from shoal.maelstrom.real_time_gaps import dropped_in_real_time, verdict_despite_delay, why_not_in_containers
-from shoal.maelstrom.result import Result
-from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
-from shoal.maelstrom.schedules.frontier import ScheduleFrontier
-from shoal.maelstrom.schedules.schedule import Schedule, format_schedule
-from shoal.maelstrom.script import step_of_finding
-from shoal.maelstrom.settings import Limits, Settings
-from shoal.maelstrom.workloads.workload import Options
 from shoal.node.interfaces import Clock
 from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.schema.values import Seconds
-from shoal.search.runs import confirm_by_replay
 
 STARTS_MAX = 2
 """A program counts as unable to start if its first runs, this many, all break before any request."""

@@ -3,11 +3,11 @@
 from typing import NamedTuple
 
 from shoal.course.lab import Condition, Lab, LabRunConfig
+from shoal.course.maelstrom import steps
+from shoal.course.maelstrom.questions import SILENT
+from shoal.course.maelstrom.run import BROKEN, FLOOD
+from shoal.course.maelstrom.script import step_of_finding
 from shoal.judge.verdict import Finding
-from shoal.maelstrom import steps
-from shoal.maelstrom.questions import SILENT
-from shoal.maelstrom.run import BROKEN, FLOOD
-from shoal.maelstrom.script import step_of_finding
 
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."
 NO_ANSWER = "A node refuses or ignores a request that it must carry out."

@@ -10,10 +10,10 @@ from functools import lru_cache
 from typing import Any
 
 from shoal.course.lab import LabError, LabRunConfig, LabRunConfigWithRules
+from shoal.course.maelstrom.messages import Body
+from shoal.course.maelstrom.workloads.own import CustomRequestFunctions, Rule
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Undecided, Verdict
-from shoal.maelstrom.messages import Body
-from shoal.maelstrom.workloads.own import CustomRequestFunctions, Rule
 
 RULES = "rules.py"
 

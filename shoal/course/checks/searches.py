@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from shoal.course.lab import LabRunConfig
-from shoal.maelstrom import steps
-from shoal.maelstrom.result import Result
-from shoal.maelstrom.schedules.frontier import count_choices
-from shoal.maelstrom.schedules.schedule import CRASH_KINDS, Schedule
-from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.maelstrom.workloads.workload import Options
+from shoal.course.maelstrom import steps
+from shoal.course.maelstrom.result import Result
+from shoal.course.maelstrom.schedules.frontier import count_choices
+from shoal.course.maelstrom.schedules.schedule import CRASH_KINDS, Schedule
+from shoal.course.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.course.maelstrom.workloads.workload import Options
 from shoal.scenario.validation.problems import Problem
 
 

@@ -3,13 +3,13 @@
 import sys
 from pathlib import Path
 
-from shoal.advice.suggestions import suggested_command
 from shoal.course.lab import LabError
-from shoal.maelstrom.programs import javascript
-from shoal.maelstrom.programs.choose import ProgramInvocation, find_interpreter
-from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
-from shoal.maelstrom.settings import Limits
-from shoal.simulator.kernel.fork_server import get_or_start_fork_server
+from shoal.course.maelstrom.programs import javascript
+from shoal.course.maelstrom.programs.choose import ProgramInvocation, find_interpreter
+from shoal.course.maelstrom.programs.compiled.languages import COMPILERS, build
+from shoal.course.maelstrom.settings import Limits
+from shoal.engines.simulator.kernel.fork_server import get_or_start_fork_server
+from shoal.system.advice.suggestions import suggested_command
 
 LIMITS = Limits(memory_bytes=512 << 20, processes=64, cpu_s=60, timeout_s=10.0)
 

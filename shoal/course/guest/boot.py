@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from shoal.advice.packages import install_command
 from shoal.course.guest import packages
 from shoal.course.guest.images import LabImage, fetch_lab_images, images_for_submission
 from shoal.course.guest.messages import GuestSetup
@@ -18,22 +17,23 @@ from shoal.course.lab import Lab
 from shoal.course.loading.lab_files import requirements_of
 from shoal.course.loading.load import FILE, LabFile
 from shoal.course.shell import docker_programs, mentions
-from shoal.guest.archives import system
-from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders, pack_pip
-from shoal.guest.archives.cpio import CachedArchive
-from shoal.guest.kernel.build import find_or_build_kernel
-from shoal.guest.machine import BootConfig
-from shoal.guest.messages import Image
-from shoal.guest.modes import detect_jail_method
-from shoal.guest.progress import Progress
-from shoal.linux import jail
-from shoal.machine.architecture import why_no_guest_kernel
-from shoal.node.edge.builtin_images.interpreter import PythonInterpreter, probe_interpreter
-from shoal.node.edge.builtin_images.programs import find_init_program
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
-from shoal.node.edge.builtin_images.small_images import RECIPES
+from shoal.engines.guest.archives import system
+from shoal.engines.guest.archives.built_in import pack_built_in_images, pack_owned_folders, pack_pip
+from shoal.engines.guest.archives.cpio import CachedArchive
+from shoal.engines.guest.kernel.build import find_or_build_kernel
+from shoal.engines.guest.machine import BootConfig
+from shoal.engines.guest.messages import Image
+from shoal.engines.guest.modes import detect_jail_method
+from shoal.engines.guest.progress import Progress
+from shoal.node.builtin_images.interpreter import PythonInterpreter, probe_interpreter
+from shoal.node.builtin_images.programs import find_init_program
+from shoal.node.builtin_images.root_trees import IMAGES_CACHE
+from shoal.node.builtin_images.small_images import RECIPES
 from shoal.node.errors import Unavailable
 from shoal.scenario.files.node_settings import has_internet
+from shoal.system.advice.packages import install_command
+from shoal.system.linux import jail
+from shoal.system.machine.architecture import why_no_guest_kernel
 
 DATE = 1_767_225_600
 """1 January 2026, as in a simulation."""

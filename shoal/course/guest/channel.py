@@ -6,12 +6,12 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from shoal.course.guest.messages import MetGaps
-from shoal.decoding import prepared
-from shoal.guest.machine import GuestExitedEarly, GuestMachine
-from shoal.guest.messages import Data, Serve
-from shoal.guest.missing import has_ended_a_program
+from shoal.engines.guest.machine import GuestExitedEarly, GuestMachine
+from shoal.engines.guest.messages import Data, Serve
+from shoal.engines.guest.missing import has_ended_a_program
 from shoal.node.model.gaps import Gap
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.system.decoding import prepared
+from shoal.testbed.interface import Unsupported
 
 MESSAGE_BYTES_MAX = 8 << 20
 """A submission may have taken over its guest, and must not fill the grader's memory with a reply."""

@@ -15,23 +15,23 @@ from pathlib import Path
 
 import msgspec
 
-from shoal.cluster.testbed.images.local_engines import LocalEngines
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import Lab, LabError
 from shoal.course.shell import mentions
-from shoal.decoding import prepared
-from shoal.guest.archives.images import collect_original_image
-from shoal.guest.kernel.build import CACHE
-from shoal.guest.machine import BootConfig, GuestExitedEarly
-from shoal.guest.progress import Progress
+from shoal.engines.guest.archives.images import collect_original_image
+from shoal.engines.guest.kernel.build import CACHE
+from shoal.engines.guest.machine import BootConfig, GuestExitedEarly
+from shoal.engines.guest.progress import Progress
+from shoal.engines.live.images.local_engines import LocalEngines
 from shoal.node.builder.dockerfile import parse
 from shoal.node.builder.stages import referenced_stages_and_images, split_into_stages
-from shoal.node.edge.builtin_images.layers import build_folder_once
+from shoal.node.builtin_images.layers import build_folder_once
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.system.decoding import prepared
+from shoal.testbed.interface import Unsupported
 
 RECORD = "image.json"
 _STANDARD_LIBRARY = re.compile(rb"/lib(?:64)?/python3\.(\d+)/os\.py\0")

@@ -12,8 +12,6 @@ import msgspec
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
-from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.course import shell
 from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest import package_index
@@ -21,17 +19,19 @@ from shoal.course.guest.gaps import GapRecord
 from shoal.course.guest.messages import LAB_FOLDER, WHEELS, GuestSetup, MetGaps
 from shoal.course.guest.old_python import gaps_of_old_python
 from shoal.course.submissions import write_files
-from shoal.guest.inside.device import GuestToHostConnection
-from shoal.guest.inside.layers import install_image_layers
-from shoal.guest.inside.testbed import GuestTestbed
-from shoal.guest.messages import Data, Unplayable
-from shoal.linux import syscalls
+from shoal.engines.guest.inside.device import GuestToHostConnection
+from shoal.engines.guest.inside.layers import install_image_layers
+from shoal.engines.guest.inside.testbed import GuestTestbed
+from shoal.engines.guest.messages import Data, Unplayable
+from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
+from shoal.engines.live.temporary import IDLE_PAUSE_S
 from shoal.node.config import ConfigError
 from shoal.node.edge import guest_loop
-from shoal.node.edge.keeper.user_ids import FIRST_ID
 from shoal.node.errors import NodeError
+from shoal.node.keeper.user_ids import FIRST_ID
 from shoal.scenario.schema.topology import node_settings_of
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.system.linux import syscalls
+from shoal.testbed.interface import StepFailed
 
 STUDENT_ID = FIRST_ID + 999
 """The user 1000 of containers, so that their root can use the files that a script mounts."""

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.guest.messages import Image, MissingKernelFeature
+from shoal.engines.guest.messages import Image, MissingKernelFeature
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario

@@ -21,12 +21,12 @@ from shoal.course.guest.messages import TESTS_PYTHON, WHEELS
 from shoal.course.guest.package_index import INSTALLERS
 from shoal.course.lab import LabError
 from shoal.course.loading.lab_files import project_name_of
-from shoal.guest.archives import system
-from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
-from shoal.guest.kernel.build import CACHE
-from shoal.guest.progress import Progress
-from shoal.node.edge.builtin_images.layers import build_folder_once, cache_key
-from shoal.scenario.docker.commands import last_line
+from shoal.docker.deployment.commands import last_line
+from shoal.engines.guest.archives import system
+from shoal.engines.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
+from shoal.engines.guest.kernel.build import CACHE
+from shoal.engines.guest.progress import Progress
+from shoal.node.builtin_images.layers import build_folder_once, cache_key
 from shoal.scenario.files.node_settings import has_internet
 
 GLIBC_MINOR_MAX = 28

@@ -23,9 +23,9 @@ from shoal.course.image.repeated_tests import RepeatedTests
 from shoal.course.image.results import NAMES_SHOWN
 from shoal.course.job import GradingJob
 from shoal.course.lab import WHOLE_COMMAND, Condition
-from shoal.guest.machine import BootConfig, GuestMachine
-from shoal.guest.messages import Play
-from shoal.guest.snapshots import max_snapshots_fitting_in_memory
+from shoal.engines.guest.machine import BootConfig, GuestMachine
+from shoal.engines.guest.messages import Play
+from shoal.engines.guest.snapshots import max_snapshots_fitting_in_memory
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario

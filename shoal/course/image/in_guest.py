@@ -14,7 +14,7 @@ from shoal.course.image.student_commands import environment_for, run_as_student
 from shoal.course.image.teacher_command import TestCommand
 from shoal.course.lab import SubmittedImage
 from shoal.course.shell import VIRTUAL_S_MAX
-from shoal.guest.inside.device import GuestToHostConnection
+from shoal.engines.guest.inside.device import GuestToHostConnection
 
 BUILD_LINES = 12
 """The end of a failed build's log, which has its error, goes into the grade."""

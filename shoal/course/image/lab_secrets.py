@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from pathlib import PurePosixPath
 
 from shoal.course.loading.hidden_files import is_hidden
-from shoal.masking.known import KnownSecrets
-from shoal.masking.rules import Source
-from shoal.masking.written import written_secrets
+from shoal.system.masking.known import KnownSecrets
+from shoal.system.masking.rules import Source
+from shoal.system.masking.written import written_secrets
 
 BYTES_MAX = 64 << 10
 """How much of each file is searched."""

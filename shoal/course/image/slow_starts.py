@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 from urllib.parse import quote
 
-from shoal.scenario.worlds.testbed import Outcome
+from shoal.testbed.interface import Outcome
 
 DELAY_S = 0.8
 """About what a Python server needs on Docker, and less than the second for which many tests wait."""

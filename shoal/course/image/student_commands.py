@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from shoal.course import shell
 from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID
-from shoal.linux import syscalls
+from shoal.system.linux import syscalls
 
 LINE_CHARACTERS_MAX = 200
 _COLOR = re.compile(r"\x1b\[[\d;]*m")

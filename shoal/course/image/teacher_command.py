@@ -30,9 +30,9 @@ from shoal.course.image.student_commands import CommandEnded, environment_for, r
 from shoal.course.image.work_folder import NO_SETTINGS, WorkFolder
 from shoal.course.lab import WHOLE_COMMAND
 from shoal.course.shell import describe_missing_tools
-from shoal.decoding import prepared
 from shoal.node.model.gaps import Gap
 from shoal.report.junit_cases import parse_junit
+from shoal.system.decoding import prepared
 
 PIPE, SUBMITTED = Path("/run/test-reports"), Path("/run/submitted-files.json")
 ENGINE = Path("/run/engine.sock")

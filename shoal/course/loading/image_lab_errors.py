@@ -7,7 +7,7 @@ from shoal.course.lab import Lab
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
-from shoal.scenario.schema.programs import all_programs
+from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.validation.problems import Problem
 
 

@@ -8,11 +8,11 @@ from shoal.course.checks.searches import find_search_errors
 from shoal.course.checks.tries import find_random_fault_errors
 from shoal.course.lab import Condition, Lab, LabRunConfig
 from shoal.course.loading.image_lab_errors import find_image_lab_errors
-from shoal.maelstrom import steps
-from shoal.maelstrom.adversary import POINT_KINDS
-from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.scenario.invariants.catalogue import KINDS
-from shoal.scenario.schema.programs import node_names
+from shoal.course.maelstrom import steps
+from shoal.course.maelstrom.adversary import POINT_KINDS
+from shoal.course.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.play.checks.invariants.catalogue import KINDS
+from shoal.scenario.schema.declared import node_names
 from shoal.scenario.schema.site_members import takes_sites
 from shoal.scenario.validation import limits
 from shoal.scenario.validation import problems as validation

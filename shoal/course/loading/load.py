@@ -14,7 +14,6 @@ from typing import Any
 
 from msgspec.structs import asdict, replace
 
-from shoal.advice.suggestions import suggested_command
 from shoal.course.checks.rules import RULES, defined_function_names
 from shoal.course.lab import (
     WHOLE_COMMAND,
@@ -38,6 +37,7 @@ from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.validation.problems import Problem
+from shoal.system.advice.suggestions import suggested_command
 
 LABS = Path(__file__).parents[2] / "labs"
 FILE = "lab.yaml"

@@ -10,7 +10,7 @@ from shoal.course.guest.messages import Checked, GuestSetup
 from shoal.course.lab import Condition
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import outdated_clients
-from shoal.guest.machine import GuestMachine
+from shoal.engines.guest.machine import GuestMachine
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
 

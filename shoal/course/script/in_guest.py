@@ -15,9 +15,9 @@ from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID, LabGues
 from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
-from shoal.guest.inside.device import GuestToHostConnection
-from shoal.linux import syscalls
-from shoal.scenario.play.sequence import set_up_and_execute_steps
+from shoal.engines.guest.inside.device import GuestToHostConnection
+from shoal.play.sequence import set_up_and_execute_steps
+from shoal.system.linux import syscalls
 
 SETTLE_S = 2.0
 """The pause before and after the script. Unlike stubs, real programs take a moment to start."""

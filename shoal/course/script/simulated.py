@@ -12,20 +12,20 @@ from collections.abc import Mapping
 from contextlib import AsyncExitStack, ExitStack
 from pathlib import Path
 
-from shoal.cluster.simulated.driver import SimulationDriver
-from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
 from shoal.course import shell
 from shoal.course.checks.cluster_checks import describe_missing_image
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.course.students import SCRIPT
 from shoal.course.submissions import write_files
+from shoal.engines.simulator.cluster.driver import SimulationDriver
+from shoal.engines.simulator.cluster.engine_sockets import SimulatedEngineApiProxy
+from shoal.engines.simulator.kernel.folders import chown_to_program_user, prepare_jail_root, remove
+from shoal.engines.simulator.kernel.fork_server import ExecRequest, get_or_start_fork_server
+from shoal.engines.simulator.kernel.processes import JailedProcess
 from shoal.node.api.http import Answer, Request
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.model.times import parse_duration
-from shoal.simulator.kernel.folders import chown_to_program_user, prepare_jail_root, remove
-from shoal.simulator.kernel.fork_server import ExecRequest, get_or_start_fork_server
-from shoal.simulator.kernel.processes import JailedProcess
 
 LIMITS = {
     "memory_bytes": 512 << 20,

@@ -17,7 +17,7 @@ from shoal.course.lab import LabError
 from shoal.course.loading.lab_files import STARTER
 from shoal.course.loading.load import FILE, LabFile
 from shoal.course.submissions import STARTERS
-from shoal.machine.installation import COMPANIONS
+from shoal.system.machine.installation import COMPANIONS
 
 SHOAL = Path(__file__).parents[2]
 SETUP = Path(__file__).with_name("autograder_setup.sh")

@@ -22,8 +22,8 @@ from shoal.course.teacher.grades_folder import GradesFolder
 from shoal.course.teacher.isolation import grade_in_subprocess
 from shoal.course.teacher.student_seeds import SeedChooser, grade_with_possible_seeds
 from shoal.course.values import canonical_form
-from shoal.pools.process_pool import assign_cpus
-from shoal.versions import stored_formats
+from shoal.engines.search.pools.process_pool import assign_cpus
+from shoal.system.versions import stored_formats
 
 REMOTE_JOBS = 128
 """How many submissions are in flight to remote machines at a time, by default."""

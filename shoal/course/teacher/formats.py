@@ -10,7 +10,7 @@ import msgspec
 
 from shoal.course.grade import Grade
 from shoal.report.junit import JUnitCase, Outcome, as_xml, build_test_suite
-from shoal.versions.stored_formats import GRADE, MARK
+from shoal.system.versions.stored_formats import GRADE, MARK
 
 OUTCOMES: dict[str, Outcome] = {"passed": "", "failed": "failure", "not checked": "skipped"}
 

@@ -27,9 +27,9 @@ from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile
 from shoal.course.teacher import formats, pages
 from shoal.course.teacher.sheet import Conflict, Sheet, Table, merge
-from shoal.decoding import prepared
 from shoal.node.model.visible import escape_control_characters
-from shoal.versions import stored_formats
+from shoal.system.decoding import prepared
+from shoal.system.versions import stored_formats
 
 GRADE = "grade.json"
 PAGE = "index.html"

@@ -27,10 +27,10 @@ from shoal.course.grading import Grading, grade_in_guest, grade_in_jails, regrad
 from shoal.course.job import GradingJob
 from shoal.course.lab import LabError
 from shoal.course.students import PROGRAMS
-from shoal.decoding import prepared
-from shoal.machine import timeouts
-from shoal.pools.process_pool import exclude_cwd_from_child_imports, exit_when_parent_exits
-from shoal.simulator.kernel.fork_server import end_fork_servers
+from shoal.engines.search.pools.process_pool import exclude_cwd_from_child_imports, exit_when_parent_exits
+from shoal.engines.simulator.kernel.fork_server import end_fork_servers
+from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 MEMORY_BYTES_MAX = 2 << 30
 """The limit on the resident memory of a judge and all its descendants together."""

@@ -13,11 +13,11 @@ from contextlib import closing
 from functools import cache, partial
 from typing import Any, NamedTuple
 
-from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.course.checks.cluster_checks import initial_cluster_state
 from shoal.course.loading.load import LabFile
 from shoal.course.values import contains_whole_value
-from shoal.simulator.testbed import SimulatedTestbed
+from shoal.engines.simulator.cluster.driver import SimulationDriver
+from shoal.engines.simulator.testbed import SimulatedTestbed
 
 LOOKS_S = (0.0, 1.3, 2.9, 30.0)
 """When the cluster is read. The intervals differ, so that `docker top` meets each part of a loop."""

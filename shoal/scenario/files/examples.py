@@ -3,7 +3,7 @@
 import shlex
 from pathlib import Path
 
-from shoal.advice.borrowed_packages import EXAMPLES
+from shoal.system.advice.borrowed_packages import EXAMPLES
 
 
 def example_hint(missing: Path) -> str:

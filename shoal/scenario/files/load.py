@@ -16,16 +16,13 @@ import msgspec
 import yaml
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
-from shoal.decoding import prepared
-from shoal.machine.installation import manual_page
-from shoal.masking.known import UnknownSecret, known_secrets
+from shoal.databases.clients.logins import mask_password
+from shoal.docker.compose.placed import replica_names
+from shoal.docker.compose.replacement import with_replaced_containers
+from shoal.docker.compose.replicas import expand_replica_patterns
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
-from shoal.scenario.compose.placed import replica_names
-from shoal.scenario.compose.replacement import with_replaced_containers
-from shoal.scenario.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.compose_files import FILE_BYTES_MAX, has_keys_of_compose_file
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
@@ -43,19 +40,22 @@ from shoal.scenario.files.yaml12 import (
     YamlLimitExceeded,
     parse_scalar_node,
 )
-from shoal.scenario.ready.logins import mask_password
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.needs import simulator_problems
 from shoal.scenario.validation.problems import Problem, problems
-from shoal.scenario.validation.programs import (
+from shoal.scenario.validation.startable import (
     container_name_problems,
     folder_problems,
     script_encoding_problems,
 )
-from shoal.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.decoding import prepared
+from shoal.system.machine.installation import manual_page
+from shoal.system.masking.known import UnknownSecret, known_secrets
+from shoal.system.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
 REASON_LENGTH_MAX = 300
 

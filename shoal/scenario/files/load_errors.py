@@ -12,9 +12,9 @@ from typing import Any, get_args
 
 from msgspec import inspect, structs
 
-from shoal.advice.suggestions import suggested_command
 from shoal.scenario.schema import model
 from shoal.scenario.schema.step import FaultStep, Step
+from shoal.system.advice.suggestions import suggested_command
 
 _FIELD = re.compile(r"Object (contains unknown|missing required) field `([^`]+)`")
 _VALUE = re.compile(r"Invalid (?:enum )?value '([^']*)'")

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from shoal.scenario.compose.placed import replica_names
-from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.docker.compose.placed import replica_names
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.validation.limits import Problem

@@ -7,14 +7,14 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
-from shoal.masking.known import REFERENCE, UnknownSecret, known_secrets
-from shoal.masking.rules import Source
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.env_values import InvalidEnvFile, parse_env_values
 from shoal.scenario.files.projects import ReadModel
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import is_permitted_variable
+from shoal.system.decoding import prepared
+from shoal.system.masking.known import REFERENCE, UnknownSecret, known_secrets
+from shoal.system.masking.rules import Source
 
 UNMASKED_FIELDS = ("compose", "variables", "files", "folder")
 """Shoal needs these fields to find the project and its secrets, and a path moves with its file."""

@@ -12,11 +12,11 @@ from typing import Any
 
 import msgspec
 
-from shoal.decoding import prepared
 from shoal.node.model.times import parse_duration
 from shoal.scenario.files.load import ScenarioError, parse_yaml, scenario_from_parsed_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.system.decoding import prepared
 
 HERE = Path(__file__).parent
 SEPARATOR = "\n---\n"

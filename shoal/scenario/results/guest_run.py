@@ -34,7 +34,7 @@ class ReplayId:
     date: int
     is_fast: bool
     locator: tuple[int, int]
-    """Two checksums from which a single changed input can be identified (shoal/guest/inputs.py)."""
+    """Two checksums from which a single changed input can be identified (shoal/engines/guest/inputs.py)."""
 
     @classmethod
     def parse(cls, text: str) -> ReplayId:

@@ -14,7 +14,7 @@ from shoal.node.model.times import DURATION_PATTERN
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.step import ChaosCliParameter
 from shoal.scenario.schema.values import Seconds, Struct
-from shoal.versions.stored_formats import FIRST, MARK, USER_FILE
+from shoal.system.versions.stored_formats import FIRST, MARK, USER_FILE
 
 
 def schema() -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Lists the systems that have a ready client, with their options. shoal/scenario/ready has the clients."""
+"""Lists the systems that have a ready client, with their options. shoal/databases/clients has the clients."""
 
 from typing import NamedTuple
 

@@ -1,6 +1,6 @@
 """Checks the `data` folders of a scenario, and adds them to the services of a Compose project.
 
-On a live cluster only these folders lose unsynced data, and notice a `disk` step (node/edge/keeper/disk/).
+On a live cluster only these folders lose unsynced data, and notice a `disk` step (node/keeper/disk/).
 """
 
 import posixpath

@@ -1,8 +1,8 @@
 """Decides whether a scenario tests that data survive a power failure."""
 
 from shoal.scenario.schema import model
+from shoal.scenario.schema.declared import node_names
 from shoal.scenario.schema.expect_step import ExpectStep
-from shoal.scenario.schema.programs import node_names
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.data_folders import has_data_folders
 

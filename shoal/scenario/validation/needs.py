@@ -5,21 +5,21 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Literal
 
-from shoal.advice.suggestions import suggested_command
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
+from shoal.scenario.schema.declared import all_programs, container_specs_for_targets, is_python, node_names
 from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.programs import all_programs, container_specs_for_targets, is_python, node_names
 from shoal.scenario.schema.site_members import hosts_named
 from shoal.scenario.schema.step_keys import expected_error_of, name_of, service_of
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
 from shoal.scenario.schema.topology import topology_of
 from shoal.scenario.validation.data_folders import ADVICE, disk_fault_targets, targets_without_data_folders
 from shoal.scenario.validation.limits import Key, Problem
+from shoal.system.advice.suggestions import suggested_command
 
 REAL_NODES_MAX = 50
 """The size of the largest live cluster (shoal/cluster/record.py)."""

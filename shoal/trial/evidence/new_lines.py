@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from shoal.judge.verdict import Line
 from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.output_excerpt import mask_numbers_and_ids
-from shoal.scenario.worlds.last_error import last_error
+from shoal.testbed.last_error import last_error
 
 LINES_MAX, CONTAINER_LINES_MAX = 10, 4
 LENGTH_MAX = 240

@@ -7,7 +7,7 @@ covers the bugs of that kind at all places. Ids need no quotes in a shell, and h
 import re
 from collections.abc import Iterable, Sequence
 
-from shoal.masking.known import known_secrets
+from shoal.system.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
 
 UNEXPLAINED = "unexplained"

@@ -1,19 +1,19 @@
-"""Judges exits and comebacks. scenario/automatic decides, as for `shoal play`; this names the finding."""
+"""Judges exits and comebacks. play/checks/automatic decides, and this names the finding."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from shoal.scenario.automatic.comeback import NO_RESTART_POLICY, ComebackCheck
-from shoal.scenario.automatic.crashes import (
+from shoal.play.checks.automatic.comeback import NO_RESTART_POLICY, ComebackCheck
+from shoal.play.checks.automatic.crashes import (
     check_no_crash,
     digest_of_exit,
     is_error_exit,
     is_fatal_exit,
     was_taken_down,
 )
-from shoal.scenario.automatic.facts import Facts
-from shoal.scenario.automatic.programs import Program
-from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
+from shoal.play.checks.automatic.facts import Facts
+from shoal.play.checks.automatic.programs import Program
+from shoal.testbed.exits import FATAL_SIGNALS, ProgramExit
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import TryFinding
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Undecided

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.masking.known import known_secrets
+from shoal.system.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
 from shoal.trial.judge.conclusions import Judgement, Measured, OpenQuestion

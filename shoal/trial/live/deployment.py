@@ -12,17 +12,17 @@ from msgspec.structs import replace
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.follower import CallFollower
 from shoal.cluster.folder_sync.client import FolderSync
-from shoal.cluster.testbed.compose.private_copies import CopyPolicy
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
-from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.binds import Bind, binds_of
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.play.run import Run
+from shoal.docker.compose.binds import Bind, binds_of
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.compose.private_copies import CopyPolicy
+from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
+from shoal.engines.live.temporary import IDLE_PAUSE_S
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.engine.declaration import Declarations
-from shoal.trial.engine.state import EngineSettings
+from shoal.trial.docker_proxy.declaration import Declarations
+from shoal.trial.docker_proxy.state import EngineSettings
 from shoal.trial.live.images import supply_image
 from shoal.trial.live.running_services import RunningServices
 from shoal.trial.live.sharing import describe_changed_binds

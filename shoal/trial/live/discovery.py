@@ -7,21 +7,21 @@ from functools import partial
 from pathlib import Path
 
 from shoal.cluster.folder_sync.client import FolderSync
-from shoal.cluster.testbed.compose.copy_messages import finish_copies
-from shoal.cluster.testbed.compose.private_copies import CopyPolicy, PrivateCopies
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
-from shoal.cluster.testbed.compose_files import compose_command, find_compose_files
-from shoal.cluster.testbed.interrupts import run_until_interrupt
-from shoal.cluster.testbed.temporary import temporary_cluster
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.machine import timeouts
-from shoal.scenario.compose.names import NAME
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.play.local_command import run_local_command
+from shoal.docker.compose.names import NAME
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.compose.copy_messages import finish_copies
+from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
+from shoal.engines.live.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
+from shoal.engines.live.compose_files import compose_command, find_compose_files
+from shoal.engines.live.interrupts import run_until_interrupt
+from shoal.engines.live.temporary import temporary_cluster
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.play.local_command import run_local_command
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
-from shoal.trial.engine.state import EngineSettings
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import Unsupported
+from shoal.trial.docker_proxy.declaration import Declarations, Definition, ProjectRedefined
+from shoal.trial.docker_proxy.state import EngineSettings
 from shoal.trial.live.images import supply_image
 from shoal.trial.live.own_servers import require_guard
 from shoal.trial.live.tests_engine import engine_for_tests

@@ -9,10 +9,10 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.linux.reserved_space import data_extents
-from shoal.machine import timeouts
-from shoal.machine.room import free_disk_bytes
-from shoal.node.edge.builtin_images.machine import mount_points
+from shoal.node.builtin_images.machine import mount_points
+from shoal.system.linux.reserved_space import data_extents
+from shoal.system.machine import timeouts
+from shoal.system.machine.room import free_disk_bytes
 
 FILES_MAX, BYTES_MAX, COPY_S_MAX = 200_000, 2 << 30, 60.0
 """Beyond these limits, a copy for each view would cost more than it saves."""

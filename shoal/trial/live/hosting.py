@@ -16,30 +16,30 @@ from shoal.cluster.directories import home
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
-from shoal.cluster.testbed.compose.copy_messages import finish_copies
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger
-from shoal.cluster.testbed.compose_files import locate_project
-from shoal.cluster.testbed.images.hosts import ImageTransferFailed
-from shoal.cluster.testbed.images.stand_ins import has_registry, preferring_original
-from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import used_images
-from shoal.cluster.testbed.interrupts import run_until_interrupt
-from shoal.cluster.testbed.temporary import temporary_cluster
-from shoal.machine.room import (
+from shoal.docker.compose.binds import with_binds_in_copies
+from shoal.docker.compose.names import Model
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.compose.copy_messages import finish_copies
+from shoal.engines.live.compose.runner import ComposeProgressLogger
+from shoal.engines.live.compose_files import locate_project
+from shoal.engines.live.images.hosts import ImageTransferFailed
+from shoal.engines.live.images.stand_ins import has_registry, preferring_original
+from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.engines.live.images.wanted import used_images
+from shoal.engines.live.interrupts import run_until_interrupt
+from shoal.engines.live.temporary import temporary_cluster
+from shoal.node.edge.sockets.internet import open_connection
+from shoal.node.edge.sockets.port_forwarding import TcpForwarder
+from shoal.scenario.schema.model import Scenario
+from shoal.system.machine.room import (
     SAMPLE_S,
     available_memory_bytes,
     free_disk_bytes,
     measure_idle_cores,
     used_cpu_s,
 )
-from shoal.node.edge.sockets.internet import open_connection
-from shoal.node.edge.sockets.port_forwarding import TcpForwarder
-from shoal.scenario.compose.binds import with_binds_in_copies
-from shoal.scenario.compose.names import Model
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
+from shoal.testbed.interface import Unsupported
+from shoal.trial.docker_proxy.declaration import Declarations, Definition, ProjectRedefined
 from shoal.trial.live.deployment import Deployment
 from shoal.trial.live.discovery import discover_project
 from shoal.trial.live.images import ImagesOfFirstCopy

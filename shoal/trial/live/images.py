@@ -7,12 +7,12 @@ from typing import IO
 from urllib.parse import quote
 
 from shoal.cluster.record import cluster_directory_path
-from shoal.cluster.testbed.images.hosts import HostImages
-from shoal.cluster.testbed.images.stand_ins import has_registry
-from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import WantedImage
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.images.hosts import HostImages
+from shoal.engines.live.images.stand_ins import has_registry
+from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.engines.live.images.wanted import WantedImage
 from shoal.node.runtime import catalogue
-from shoal.scenario.compose.project import DeployableComposeProject
 
 
 def supply_image(

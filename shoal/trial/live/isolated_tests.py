@@ -8,9 +8,9 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
-from shoal.linux import private_view
-from shoal.machine import timeouts
-from shoal.scenario.docker.commands import last_line
+from shoal.docker.deployment.commands import last_line
+from shoal.system.linux import private_view
+from shoal.system.machine import timeouts
 from shoal.trial.stage.stage import TestsPlace
 
 END_S = 5.0

@@ -14,13 +14,13 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from shoal.cluster.record import Cluster
-from shoal.linux import connection_guard, syscalls
-from shoal.node.edge.keeper.socket_table import read_sockets
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.commands import last_line
+from shoal.node.keeper.socket_table import read_sockets
 from shoal.node.model.gaps import Gap
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.commands import last_line
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine.commands import OTHER_ENGINE
+from shoal.system.linux import connection_guard, syscalls
+from shoal.testbed.interface import Unsupported
+from shoal.trial.docker_proxy.commands import OTHER_ENGINE
 from shoal.trial.plan.layout import published_ports
 
 DNS_PORT = 53

@@ -8,14 +8,14 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.cluster.testbed.compose_files import locate_project
-from shoal.scenario.compose.idle import ALL_PROFILES
-from shoal.scenario.compose.names import Model
-from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.docker.compose.idle import ALL_PROFILES
+from shoal.docker.compose.names import Model
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.compose_files import locate_project
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.saved_finding import FINDING_KINDS, OUTAGE_S_MAX
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine.declaration import Definition
+from shoal.testbed.interface import Unsupported
+from shoal.trial.docker_proxy.declaration import Definition
 from shoal.trial.judge.ids import UNEXPLAINED
 from shoal.trial.live.tests_service import with_tests_service
 from shoal.trial.options import TryCommandOptions

@@ -5,12 +5,12 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 
-from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
-from shoal.scenario.compose.idle import dependents_of
-from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.play.run import Run
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.docker.compose.idle import dependents_of
+from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.set_up import set_up
+from shoal.engines.live.compose.runner import ComposeProjectRunner
+from shoal.play.run import Run
+from shoal.testbed.interface import StepFailed
 from shoal.trial.live.tests_service import start_with_tests_service
 from shoal.trial.stage.stage import ExperimentsStopped
 from shoal.trial.stage.start_logs import describe_containers

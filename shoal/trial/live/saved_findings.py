@@ -6,14 +6,14 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, Log
-from shoal.cluster.testbed.play import refuse_if_unplayable
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.engines.live.compose.runner import ComposeProgressLogger, Log
+from shoal.engines.live.play import refuse_if_unplayable
 from shoal.judge.verdict import Line
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.play.log import Emit, ignore_progress
+from shoal.play.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.testbed.interface import Unsupported
 from shoal.trial.findings import TryFinding
 from shoal.trial.labels import for_display
 from shoal.trial.live.discovery import find_project

@@ -6,9 +6,9 @@ import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from shoal.scenario.compose.binds import Bind
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.trial.engine.state import EngineState
+from shoal.docker.compose.binds import Bind
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.trial.docker_proxy.state import EngineState
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.junit_files import report_patterns
 

@@ -8,12 +8,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from shoal.cluster.calls.entries import is_troubled
-from shoal.cluster.testbed.compose.runner import COMPLETED
+from shoal.engines.live.compose.runner import COMPLETED
 from shoal.node.model.gaps import Gap
-from shoal.scenario.automatic.disturbances import ApiRequest
+from shoal.play.checks.automatic.disturbances import ApiRequest
 from shoal.scenario.schema.model import LifecycleStep
-from shoal.scenario.worlds.testbed import StepFailed
-from shoal.trial.engine.state import Changes
+from shoal.testbed.interface import StepFailed
+from shoal.trial.docker_proxy.state import Changes
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.live.running_services import RunningServices
 from shoal.trial.stage.stage import POLL_S, Stage

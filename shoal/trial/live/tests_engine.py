@@ -9,12 +9,12 @@ from pathlib import Path
 
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
 from shoal.node.model.gaps import Gap
-from shoal.trial.engine.changes import GATE_FILE
-from shoal.trial.engine.commands import REFUSALS_FILE, write_commands
-from shoal.trial.engine.declaration import ProjectRedefined
-from shoal.trial.engine.execs import ExecGate, ServiceExec
-from shoal.trial.engine.server import ProjectEngine, serving
-from shoal.trial.engine.state import Changes, EngineSettings
+from shoal.trial.docker_proxy.changes import GATE_FILE
+from shoal.trial.docker_proxy.commands import REFUSALS_FILE, write_commands
+from shoal.trial.docker_proxy.declaration import ProjectRedefined
+from shoal.trial.docker_proxy.execs import ExecGate, ServiceExec
+from shoal.trial.docker_proxy.server import ProjectEngine, serving
+from shoal.trial.docker_proxy.state import Changes, EngineSettings
 from shoal.trial.evidence.runs import ExecPeriod, UserTestsResult
 from shoal.trial.live.own_servers import guard_prefix, read_refusals, variables_under_guard
 from shoal.trial.plan.layout import published_ports

@@ -7,14 +7,14 @@ import asyncio
 import json
 from pathlib import PurePath
 
-from shoal.cluster.testbed.compose.readiness import POLL_S
-from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
-from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
-from shoal.machine import timeouts
-from shoal.scenario.compose.idle import dependents_of, may_end, unescaped, with_services_enabled
-from shoal.scenario.compose.names import Model
-from shoal.scenario.docker.client import DockerClient, ok
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.docker.compose.idle import dependents_of, may_end, unescaped, with_services_enabled
+from shoal.docker.compose.names import Model
+from shoal.docker.deployment.client import DockerClient, ok
+from shoal.engines.live.compose.readiness import POLL_S
+from shoal.engines.live.compose.refusals import describe_unsupported_keys
+from shoal.engines.live.compose.runner import ComposeProjectRunner
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import Unsupported
 
 WATCH_S = 15.0
 """A program that runs for longer counts as a server, if the Compose file leaves that open."""

@@ -9,8 +9,8 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from shoal.cluster.directories import mountable_directory_of
-from shoal.linux.private_view import Layout
-from shoal.machine.cache import cache_folder
+from shoal.system.linux.private_view import Layout
+from shoal.system.machine.cache import cache_folder
 from shoal.trial.live.folder_copy import copy_folder
 from shoal.trial.live.isolated_tests import isolated_tests
 from shoal.trial.live.tests_engine import engine_folder_of

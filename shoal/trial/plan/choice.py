@@ -5,9 +5,9 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from shoal.cluster.calls.entries import Link
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.node.calls.protocols import traits_of
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import NotTested

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from shoal.docker.compose import deploy, placement
+from shoal.docker.compose.names import CLIENT, NAME, Model
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.node.state.ipam import SERIAL_OPTION
-from shoal.scenario.compose import deploy, placement
-from shoal.scenario.compose.names import CLIENT, NAME, Model
-from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.trial.result import TESTS
 

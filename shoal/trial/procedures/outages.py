@@ -5,9 +5,9 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.cluster.calls.entries import Link, link_of
+from shoal.docker.compose.deploy import restart_policy
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows, Mode
-from shoal.scenario.compose.deploy import restart_policy
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.values import Seconds

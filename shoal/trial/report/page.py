@@ -3,7 +3,7 @@
 import msgspec
 from msgspec.structs import asdict, replace
 
-from shoal.masking.known import known_secrets
+from shoal.system.masking.known import known_secrets
 from shoal.trial.labels import for_display
 from shoal.trial.report.calls import describe_measurements
 from shoal.trial.report.details import accept_option, row_of

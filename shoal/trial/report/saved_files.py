@@ -10,11 +10,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.advice.suggestions import suggested_command
-from shoal.masking.known import REFERENCE, known_secrets
 from shoal.scenario.files.node_settings import local_settings
 from shoal.scenario.schema.model import Scenario, is_local_exec_step
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, SavedFinding
+from shoal.system.advice.suggestions import suggested_command
+from shoal.system.masking.known import REFERENCE, known_secrets
 from shoal.trial.judge.ids import broad_id
 from shoal.trial.result import TryCommandResult
 from shoal.trial.runner import ExperimentRunner

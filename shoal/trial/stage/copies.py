@@ -10,7 +10,7 @@ from functools import partial
 from typing import Literal, Protocol
 
 from shoal.cluster.calls.entries import Connection, Link
-from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.trial.evidence.background import Periods
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.runs import UserTestsResult

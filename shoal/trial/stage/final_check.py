@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
 from shoal.cluster.record import ClusterError
-from shoal.scenario.checks.assertions import ASSERTIONS_HOLD
+from shoal.play.checks.assertions import ASSERTIONS_HOLD
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.testbed.interface import Unsupported
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.result import ExperimentResultRow

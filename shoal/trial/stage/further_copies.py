@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from functools import partial
 
-from shoal.cluster.testbed.interrupts import await_uninterrupted
+from shoal.engines.live.interrupts import await_uninterrupted
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions

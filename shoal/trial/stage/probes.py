@@ -2,15 +2,15 @@
 
 import asyncio
 
-from shoal.machine import timeouts
+from shoal.docker.compose.idle import command_in_service
+from shoal.docker.compose.names import CLIENT
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.commands import REFUSED
 from shoal.node.containers.health import health_check_from_config
-from shoal.scenario.compose.idle import command_in_service
-from shoal.scenario.compose.names import CLIENT
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.commands import REFUSED
 from shoal.scenario.schema.model import ExecStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import StepFailed
 from shoal.trial.evidence.baseline import Tests
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import PublishedPort, published_ports

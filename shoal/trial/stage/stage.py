@@ -14,13 +14,13 @@ from msgspec import structs
 
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.entries import is_work
+from shoal.docker.compose.names import CLIENT
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.client import ok
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
-from shoal.scenario.compose.names import CLIENT
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.client import ok
-from shoal.scenario.play.run import Run
+from shoal.play.run import Run
 from shoal.scenario.results.failed_tests import NAMES_MAX, failed_tests
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step

@@ -5,13 +5,13 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from shoal.masking.known import known_secrets
+from shoal.docker.compose.names import NAME, PROJECT_LABEL
+from shoal.docker.deployment.client import error_message, ok
+from shoal.docker.deployment.commands import last_line
 from shoal.node.text import without_terminal_codes
-from shoal.scenario.compose.names import NAME, PROJECT_LABEL
-from shoal.scenario.docker.client import error_message, ok
-from shoal.scenario.docker.commands import last_line
-from shoal.scenario.play.run import Run
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.play.run import Run
+from shoal.system.masking.known import known_secrets
+from shoal.testbed.interface import Testbed
 
 LINES_IF_WELL, LINES_IF_FAILED = 4, 12
 LINE_MAX = 300

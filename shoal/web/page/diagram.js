@@ -1,4 +1,4 @@
-// Draws the message diagram of a Maelstrom run (shoal/maelstrom/diagram.py): first its excerpt, on request all lines.
+// Draws the message diagram of a Maelstrom run (shoal/course/maelstrom/diagram.py): first its excerpt, on request all lines.
 import { html, nothing } from "./vendor/lit-html.js";
 
 const FEW_LANES = 14; // so many fit without scrolling sideways

@@ -46,7 +46,7 @@ def test_in_shoal_up(words: str, seconds: float) -> None:
     with mock.patch("shoal.cli.commands.up.start", side_effect=SystemExit) as live:
         CliRunner().invoke(shoal, ["up", *words.split()])
     assert build_node_entries(live.call_args.args[0], 0)[0].config.plugin_timeout_s == seconds
-    with mock.patch("shoal.cluster.simulated.lifecycle.start", side_effect=SystemExit) as simulated:
+    with mock.patch("shoal.engines.simulator.cluster.lifecycle.start", side_effect=SystemExit) as simulated:
         CliRunner().invoke(shoal, ["up", "--simulated", *words.split()])
     assert (
         load(flags=REQUIRED).with_overrides(simulated.call_args.args[1].settings).plugin_timeout_s == seconds

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.__main__ import _build_parser, _help_texts, main
 from shoal.node.config import AddressPool, ConfigError, NodeConfig, load
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator import loop
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, settle, start
+from tests.shoal.engines.simulator.play import overlay, settle, start
 
 POOLS = (AddressPool("172.30.0.0/16", 24), AddressPool("10.20.0.0/16", 18))
 

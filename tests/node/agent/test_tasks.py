@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator import loop
 from shoal.node.tasks import AGAIN_S, TaskScope
-from shoal.simulator import loop
 
 
 async def test_a_task_cannot_start_others_while_its_scope_closes() -> None:

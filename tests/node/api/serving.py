@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from shoal.engines.simulator.transport import Transport
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.node.agent import Agent
 from shoal.node.api.app import EngineApiApp
@@ -13,7 +14,6 @@ from shoal.node.config import NodeConfig
 from shoal.node.dependencies import NodeIoDependencies
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.http.engine_server import HttpServer
-from shoal.simulator.transport import Transport
 from tests.node.api.memory import Node
 from tests.node.api.memory_backend import memory_backend
 

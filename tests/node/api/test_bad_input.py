@@ -8,11 +8,11 @@ from collections.abc import Iterator
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.app import STATUSES
 from shoal.node.api.http import Request, Response
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, settle, start
-from tests.shoal.simulator.tables import tables
+from tests.shoal.engines.simulator.play import overlay, play, settle, start
+from tests.shoal.engines.simulator.tables import tables
 
 JSON_TYPE = {"content-type": "application/json"}
 PLACES = ("nosuch", "standing", "mine", "x/y", "%00", "é", "a" * 4000)

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.http import Response
 from shoal.node.api.shapes import CONFIG, RESOURCES
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, start
-from tests.shoal.simulator.tables import tables
+from tests.shoal.engines.simulator.play import play, start
+from tests.shoal.engines.simulator.tables import tables
 
 KINDS: tuple[Any, ...] = (True, 1, 1.5, "x", ["x"], {"x": "y"})
 EXTREMES: dict[type, tuple[Any, ...]] = {

@@ -7,14 +7,14 @@ import tarfile
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.frames import demultiplex_text
-from shoal.simulator.world import World
 from tests.node.containers.test_files import packed, transfer
 from tests.node.containers.test_limits import refused
 from tests.node.containers.test_run_options import ask, created, names, running
 from tests.node.services.asking import create, filters, update
 from tests.node.services.test_service_logs import ALL, lines, read, saying
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 
 def on_a_host(scenario) -> None:

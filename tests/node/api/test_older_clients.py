@@ -1,8 +1,8 @@
 """What depends on a client's API version. The values are those of moby's integration tests."""
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 from tests.node.containers.test_run_options import ask, running
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 
 def test_ipv4_can_be_turned_off_since_1_48() -> None:

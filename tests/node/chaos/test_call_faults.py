@@ -7,15 +7,15 @@ from functools import partial
 import pytest
 
 from shoal.cluster.calls import call_log
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.calls import tracker
 from shoal.node.chaos.impairments.calls import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
 from shoal.node.chaos.kinds import Plane
-from shoal.simulator.world import World
 from tests.node.calls.mongodb_messages import message
-from tests.shoal.simulator.breaking import fault, heal, sandbox, two
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.breaking import fault, heal, sandbox, two
+from tests.shoal.engines.simulator.play import play
 from tests.support.choice import one_in
 
 

@@ -5,12 +5,12 @@ import random
 
 import pytest
 
+from shoal.engines.simulator.loop import VirtualClock, run
 from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.agent import ClockSkew
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
-from shoal.simulator.loop import VirtualClock, run
 
 CLOCK = Scope(planes=(Plane.CLOCK,))
 

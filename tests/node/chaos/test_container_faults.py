@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.container_ports import describe_unaffected_containers
 from shoal.node.chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
 from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
@@ -13,9 +14,8 @@ from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox, serving, two
-from tests.shoal.simulator.play import address_of, play, reaches, settle, start
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, sandbox, serving, two
+from tests.shoal.engines.simulator.play import address_of, play, reaches, settle, start
 
 HERE = Plane.CONTAINERS
 

@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+from shoal.engines.simulator.loop import VirtualClock, run
 from shoal.kvstore.errors import StoreUnavailable
 from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
@@ -14,7 +15,6 @@ from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Duplicate
 from shoal.node.chaos.kinds import Kind, Mode, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount, FaultTable
-from shoal.simulator.loop import VirtualClock, run
 from tests.node.chaos.test_store import STORE, Bench, put
 
 PACKET = TrafficAttributes(Plane.DATA, Direction.OUTGOING, "node-2", 100)

@@ -5,14 +5,14 @@ from types import SimpleNamespace
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel
-from shoal.simulator.world import World
 from tests.node.chaos.test_wrappers import Names
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 
 @pytest.mark.parametrize(

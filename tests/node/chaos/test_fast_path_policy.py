@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import replace
 
+from shoal.engines.simulator.loop import VirtualClock
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathPolicy, LinkLossRates
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
@@ -13,9 +15,7 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.network import NetworkSpec
-from shoal.simulator.loop import VirtualClock
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, start
+from tests.shoal.engines.simulator.play import play, start
 
 NODES = ("node-1", "node-2", "node-3")
 

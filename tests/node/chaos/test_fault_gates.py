@@ -2,6 +2,7 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.partition import Partition
@@ -10,9 +11,8 @@ from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.container import ContainerSpec
 from shoal.node.stack.sandbox import Sandbox
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault, fetch, heal, lookup, sandbox, serving, two
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, lookup, sandbox, serving, two
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 
 LAN_1 = "192.168.65.2"
 

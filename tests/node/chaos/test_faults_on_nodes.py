@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
 from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
@@ -14,9 +15,8 @@ from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Unavailable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.network import NetworkSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault, fetch, heal, lookup, members, sandbox, serving, two
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, lookup, members, sandbox, serving, two
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 
 LEASE_S = 3.0
 

@@ -3,13 +3,13 @@
 import asyncio
 import random
 
+from shoal.engines.simulator.loop import VirtualClock, run
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Kind, Plane
 from shoal.node.chaos.outside import FaultyTelemetry
 from shoal.node.chaos.table import FaultTable
-from shoal.simulator.loop import VirtualClock, run
 
 
 def table_with(kind: Kind, plane: Plane, for_s: float = 5.0) -> FaultTable:

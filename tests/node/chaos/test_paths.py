@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Mode
 from shoal.node.chaos.senders import MARK, FrameSenderTracker, split_sender_trailer
@@ -15,11 +16,10 @@ from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
-from shoal.simulator.world import World
 from tests.node.networks.test_ipvlan import ipvlan_paths
 from tests.node.services.asking import ask, create
-from tests.shoal.simulator.breaking import heal, sandbox
-from tests.shoal.simulator.play import address_of, macvlan, overlay, play, settle, start
+from tests.shoal.engines.simulator.breaking import heal, sandbox
+from tests.shoal.engines.simulator.play import address_of, macvlan, overlay, play, settle, start
 
 DELAY_S = 0.1
 OUT = Direction.OUTGOING

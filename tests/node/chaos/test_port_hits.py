@@ -1,5 +1,6 @@
 """A closed port counts the segments of a super-frame, as `shoal drops` does."""
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
@@ -7,8 +8,7 @@ from shoal.node.datapath.drops import DropReason
 from shoal.node.drivers.firewall import Firewall
 from shoal.node.drivers.machine import LAN_INTERFACE
 from shoal.node.wire.super_frame import SuperFrame
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 from tests.support.super_frames import whole
 
 

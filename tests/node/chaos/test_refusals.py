@@ -6,12 +6,12 @@ import contextlib
 import pytest
 
 import shoal
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox, serving, two
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, sandbox, serving, two
+from tests.shoal.engines.simulator.play import play
 
 CUTS = {
     "at-the-client": ("node-1", Plane.CONTAINERS, {"containers": ("web-1",), "ports": (80,)}),

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.loop import VirtualClock, run
 from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.follow import list_and_watch_prefix
 from shoal.kvstore.memory import InMemoryEtcd
@@ -18,7 +19,6 @@ from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
-from shoal.simulator.loop import VirtualClock, run
 
 STORE = (Plane.STORE,)
 

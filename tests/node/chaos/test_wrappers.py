@@ -8,6 +8,8 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.loop import VirtualClock, run
+from shoal.engines.simulator.transport import Transport
 from shoal.node.chaos.control import FaultyControlChannel, RpcDroppedByFault
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
@@ -17,8 +19,6 @@ from shoal.node.chaos.kinds import Mode, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel, NodeUnreachable
-from shoal.simulator.loop import VirtualClock, run
-from shoal.simulator.transport import Transport
 
 ADDRESSES = {"node-1": "10.99.0.1", "node-2": "10.99.0.2", "node-3": "10.99.0.3"}
 NAMES = {address: name for name, address in ADDRESSES.items()}

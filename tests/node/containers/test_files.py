@@ -6,13 +6,13 @@ import tarfile
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.http import Request, Response, StreamingResponse
 from shoal.node.model.output import DockerLogsOptions
 from shoal.node.state import keys
-from shoal.simulator.world import World
 from tests.node.containers.test_limits import refused
 from tests.node.containers.test_run_options import ask, created, read
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 
 def packed(**files: str) -> bytes:

@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 from tests.node.containers.test_limits import refused
 from tests.node.containers.test_run_options import ask, names, running
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 SECOND = 1_000_000_000
 

@@ -5,15 +5,15 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerRecord, ContainerSpec
 from shoal.node.model.output import DockerLogsOptions
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
 from shoal.node.runtime.runtime import ProgramSpec
-from shoal.simulator.world import World
 from tests.node.containers.test_names_and_ends import told
 from tests.node.containers.test_run_options import ask, created, read, running
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 MEBIBYTE = 1024 * 1024
 

@@ -5,15 +5,15 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec
 from shoal.node.model.output import DockerAttachOptions
-from shoal.simulator.world import World
 from tests.node.agent.test_settings import play_with
 from tests.node.programs.containers import sandbox_of
-from tests.shoal.simulator.play import address_of, play
+from tests.shoal.engines.simulator.play import address_of, play
 
 
 async def create(

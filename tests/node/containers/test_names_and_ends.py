@@ -5,13 +5,13 @@ import signal
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.containers.execs import EXECS_MAX
 from shoal.node.errors import Conflict, Failed, InvalidParameter, NotFound
 from shoal.node.model.container import ContainerExit, ContainerSpec, ExecSpec, RestartPolicy
 from shoal.node.model.network import NetworkSpec
 from shoal.node.model.output import DockerAttachOptions
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, run, start
+from tests.shoal.engines.simulator.play import play, run, start
 
 
 async def said(world: World, name: str) -> str:

@@ -1,10 +1,10 @@
 """No PID that the Engine API shows for a stub can be that of a process of the machine."""
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.docker_json.services import _task_status_json
 from shoal.node.model.service import TaskStatus
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 PID_MAX_LIMIT = 1 << 22
 

@@ -4,11 +4,11 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Conflict, Failed, NodeError
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, settle
+from tests.shoal.engines.simulator.play import overlay, play, settle
 
 
 async def starting(world: World) -> asyncio.Task[None]:

@@ -5,13 +5,13 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerExit, ContainerSpec, RestartPolicy
 from shoal.node.programs.simulated_runtime import SimulatedRuntime, SimulatedTask
 from shoal.node.runtime.runtime import ProgramSpec
-from shoal.simulator.world import World
 from tests.node.containers.test_run_options import ask, running
-from tests.shoal.simulator.play import overlay, play, run, start
+from tests.shoal.engines.simulator.play import overlay, play, run, start
 
 BACKOFF_S = 0.1
 

@@ -6,9 +6,9 @@ from urllib.parse import quote
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.output import DockerLogsOptions
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, run
+from tests.shoal.engines.simulator.play import play, run
 
 
 async def ask(world: World, method: str, path: str, body: object = None) -> Any:

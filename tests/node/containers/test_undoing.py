@@ -5,6 +5,7 @@ import asyncio
 import msgspec
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.errors import StoreUnavailable
 from shoal.kvstore.store import CommitResult, Transaction
 from shoal.node.agent import Agent
@@ -14,9 +15,8 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.networks.port_mapper import PortMapper
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, settle, start, swarm_keys
-from tests.shoal.simulator.tables import tables
+from tests.shoal.engines.simulator.play import overlay, play, settle, start, swarm_keys
+from tests.shoal.engines.simulator.tables import tables
 
 LEASE_S = 3.0
 NO_ADDRESS = EndpointSpec()

@@ -3,11 +3,11 @@
 import asyncio
 import json
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Conflict
 from shoal.node.model.mount import VolumeSpec
-from shoal.simulator.world import World
 from tests.node.containers.test_run_options import ask, created, read
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 
 async def says(world: World, script: str, *binds: str) -> list[str]:

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.errors import HistoryCompacted
 from shoal.kvstore.memory import InMemoryEtcd, InMemoryEtcdClient
 from shoal.node.containers.writable_layers import RETRY_S, SEGMENT_LINES_MAX, WritableLayerStore
@@ -12,8 +13,7 @@ from shoal.node.programs.files import FILES_BYTES_MAX, InMemoryFileSystem
 from shoal.node.runtime.console import Console
 from shoal.node.state import keys
 from shoal.node.tasks import TaskScope
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 SOON_S = 1.0
 

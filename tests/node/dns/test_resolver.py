@@ -13,10 +13,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.dns import DNS, DNSQR
 
-from shoal.masking.known import KnownSecrets
-from shoal.masking.rules import Source
 from shoal.node.dns.resolver import Resolver, ZoneWithAliases
 from shoal.node.dns.zone import Zone
+from shoal.system.masking.known import KnownSecrets
+from shoal.system.masking.rules import Source
 
 
 @pytest.fixture

@@ -5,11 +5,11 @@ import time
 
 import pytest
 
+from shoal.engines.simulator import loop
 from shoal.kvstore.errors import LeaseExpired
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.edge.held_leases import StallTolerantLeaseStore
-from shoal.simulator import loop
 
 
 @pytest.mark.parametrize(

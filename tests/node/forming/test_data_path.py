@@ -2,6 +2,7 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import IpProtocol, Scope
 from shoal.node.chaos.kinds import Plane
 from shoal.node.errors import InvalidParameter
@@ -10,10 +11,9 @@ from shoal.node.model.capture import CaptureFilter
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.values import Seconds
-from shoal.simulator.world import World
 from tests.node.forming.test_forming import ask, init, joining, refusal, token
-from tests.shoal.simulator.breaking import heal, two
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.breaking import heal, two
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 
 UDP, TCP = (IpProtocol.UDP,), (IpProtocol.TCP,)
 

@@ -3,8 +3,8 @@
 import json
 from typing import Any
 
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from shoal.engines.simulator.world import World
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 
 FIRST, SECOND = "192.168.65.2:2377", "192.168.65.3:2377"
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.keeper.layers import FILES_MAX
+from shoal.node.keeper.layers import FILES_MAX
 from tests.node.images.making import Made, archive, busybox, digest, entry, image, link
 from tests.node.images.registries import PASSWORD, USER, Asked, FaultyRegistry
 from tests.node.images.terminal import Terminal

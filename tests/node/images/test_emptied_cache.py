@@ -11,7 +11,7 @@ import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.live.etcd_binary import DOWNLOAD, find_binary
-from shoal.node.edge.builtin_images.programs import DebianPackageCache
+from shoal.node.builtin_images.programs import DebianPackageCache
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from shoal.guest.archives.old_archives import delete_archives_of_deleted_layers, keep_while_running
+from shoal.engines.guest.archives.old_archives import delete_archives_of_deleted_layers, keep_while_running
 from shoal.node.edge.images import old_layers, store
 from shoal.node.edge.images.store import LayerStore, LayerUse, StoredLayer, encode_store_file, lock
 from shoal.node.model.image import ImageRecord, Layer, digest_of

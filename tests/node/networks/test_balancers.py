@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec, Subnet
 from shoal.node.state import keys
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, published, refused
-from tests.shoal.simulator.play import overlay, play, run, settle, start, swarm_keys
+from tests.shoal.engines.simulator.play import overlay, play, run, settle, start, swarm_keys
 
 LEASE_S = 3.0
 

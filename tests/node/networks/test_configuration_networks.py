@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Forbidden, NotFound
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, start
+from tests.shoal.engines.simulator.play import play, start
 
 CONFIGURATION = NetworkSpec(
     name="config",

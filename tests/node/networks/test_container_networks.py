@@ -5,13 +5,13 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.model.address import format_ipv4
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 
 IFNAME = "com.docker.network.endpoint.ifname"
 SYSCTLS = "com.docker.network.endpoint.sysctls"

@@ -5,12 +5,12 @@ from collections import Counter
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.errors import Failed
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
 from shoal.node.state import keys
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, start, swarm_keys
+from tests.shoal.engines.simulator.play import overlay, play, start, swarm_keys
 
 NODES = ("node-1", "node-2", "node-3")
 

@@ -4,16 +4,16 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.networks import docker_proxy
-from shoal.simulator import loop
-from shoal.simulator.world import World
 from tests.node.networks.test_port_mapper import LAN_1, ask, publish, sandbox, serving
 from tests.node.services.asking import ask as ask_engine
 from tests.node.services.asking import create, published
 from tests.node.stack.cable import serve_udp
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 
 OWN_PORT = {"Image": "nginx", "HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "8080"}]}}}
 

@@ -5,6 +5,8 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Delete, Transaction
 from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.chaos.faults import IpProtocol
@@ -21,11 +23,9 @@ from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.network import NetworkSpec
 from shoal.node.state import keys
 from shoal.node.wire import esp, super_frame, vxlan
-from shoal.simulator import loop
-from shoal.simulator.world import World
 from tests.node.forming.test_forming import ask
-from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox, serving
-from tests.shoal.simulator.play import overlay, reaches, run, settle, start
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, sandbox, serving
+from tests.shoal.engines.simulator.play import overlay, reaches, run, settle, start
 
 MTU = "com.docker.network.driver.mtu"
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.internet import gateway
-from shoal.simulator.world import World
 from tests.node.edge.sockets.test_host_ports import connect
 from tests.node.networks.test_ipvlan import play
 

@@ -10,6 +10,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.config import AddressPool, ConfigError, NodeConfig
 from shoal.node.model.network import EndpointRecord, NetworkRecord, Subnet
 from shoal.node.stack.sockets import BOTH
@@ -18,9 +20,7 @@ from shoal.node.state.codec import UndecodableRecord, encode
 from shoal.node.state.ipam import DefaultSubnetPools
 from shoal.node.state.network_index import NetworkIndex
 from shoal.node.state.records import decode_stored_value
-from shoal.simulator import loop
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, reaches, run, settle
+from tests.shoal.engines.simulator.play import play, reaches, run, settle
 
 MODE = "com.docker.network.bridge.gateway_mode_ipv6"
 NODE_1, NODE_2 = "fd00:5ea::192:168:65:2", "fd00:5ea::192:168:65:3"

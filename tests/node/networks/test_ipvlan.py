@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.config import ConfigError, load
 from shoal.node.datapath.drops import DropReason
@@ -13,12 +15,10 @@ from shoal.node.errors import Failed
 from shoal.node.model.address import parse_ip
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec
-from shoal.simulator import loop
-from shoal.simulator.world import World
 from tests.node.networks.test_macvlan import drops, standing, tables
 from tests.node.networks.test_swarm_rules import names, network, service
 from tests.node.services.asking import ask, refused
-from tests.shoal.simulator.play import address_of, macvlan, reaches, run, settle, start
+from tests.shoal.engines.simulator.play import address_of, macvlan, reaches, run, settle, start
 
 LAN = "192.168.65.0/24"
 ROUTES = {"10.1.0.0/24": "192.168.65.2", "10.2.0.0/24": "192.168.65.3"}

@@ -2,13 +2,13 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.model.status import SegmentTables
 from shoal.node.networks.running_sandbox import RunningSandbox
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import macvlan, play, reaches, run, settle, start
+from tests.shoal.engines.simulator.play import macvlan, play, reaches, run, settle, start
 
 
 def standing(world: World, node: str, name: str) -> RunningSandbox:

@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, Subnet
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import LAN_SUBNET, macvlan, play, reaches, run, settle, start
+from tests.shoal.engines.simulator.play import LAN_SUBNET, macvlan, play, reaches, run, settle, start
 
 
 def host_interfaces(world: World, node: str) -> set[str]:

@@ -9,13 +9,13 @@ import dns.message
 import dns.rcode
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.networks.name_server import FORWARDS_MAX
 from shoal.node.stack.sandbox import Sandbox
-from shoal.simulator.world import World
 from tests.node.stack.cable import serve_udp
-from tests.shoal.simulator.play import play, start
+from tests.shoal.engines.simulator.play import play, start
 
 SERVER = "127.0.0.11"
 Answer = Callable[[dns.message.Message], int]

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.capture import CaptureFilter
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, run, settle, start
+from tests.shoal.engines.simulator.play import play, run, settle, start
 
 LABEL = "com.docker.network."
 BRIDGE = LABEL + "bridge."

@@ -4,12 +4,21 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.drivers.bridge import BridgeDriver
 from shoal.node.errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
 from shoal.node.errors import NotImplemented as NotSimulated
 from shoal.node.model.network import EndpointSpec, NetworkRecord, NetworkSpec, Subnet
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys
+from tests.shoal.engines.simulator.play import (
+    address_of,
+    overlay,
+    play,
+    reaches,
+    run,
+    settle,
+    start,
+    swarm_keys,
+)
 
 
 def test_a_fresh_node_shows_what_docker_shows() -> None:

@@ -6,14 +6,14 @@ from collections.abc import AsyncIterator, Sequence
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec, PublishedPort, Subnet
 from shoal.node.stack.sandbox import Sandbox
-from shoal.simulator.world import World
 from tests.node.stack.cable import serve_udp
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 
 LAN_1, LAN_2 = "192.168.65.2", "192.168.65.3"
 Bindings = dict[str, tuple[tuple[str, str], ...]]

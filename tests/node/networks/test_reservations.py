@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import EndpointSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, start
+from tests.shoal.engines.simulator.play import overlay, play, start
 
 NODES = ("node-1", "node-2", "node-3")
 EACH = 60

@@ -2,12 +2,12 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import lan_address6
-from shoal.simulator.world import World
 from tests.node.networks.test_ipvlan import LAN, body, play
 from tests.node.networks.test_port_mapper import LAN_2
 from tests.node.services.asking import ask
-from tests.shoal.simulator.play import overlay, run, settle, start
+from tests.shoal.engines.simulator.play import overlay, run, settle, start
 
 
 async def restart(world: World) -> None:

@@ -7,9 +7,9 @@ from urllib.parse import quote
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import EndpointSpec, NetworkSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, settle, start
+from tests.shoal.engines.simulator.play import overlay, play, settle, start
 from tests.support.choice import one_in
 
 PREDEFINED = {"bridge", "host", "none"}

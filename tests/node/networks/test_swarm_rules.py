@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
-from shoal.simulator import loop
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, refused, service_body, update
-from tests.shoal.simulator.play import address_of, overlay, play, reaches, run, settle, start
+from tests.shoal.engines.simulator.play import address_of, overlay, play, reaches, run, settle, start
 
 
 async def network(world: World, name: str, subnet: str = "", node: str = "node-1", **more: Any) -> Any:

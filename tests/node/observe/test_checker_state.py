@@ -1,10 +1,10 @@
 """Checker state of a node: what it holds, and that it survives the way over gRPC."""
 
+from shoal.engines.simulator.world import World
 from shoal.node.edge.grpc.messages import checker_state_to_protobuf, parse_checker_state
 from shoal.node.model.container import ContainerSpec
 from shoal.node.state import keys
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 
 
 def test_checker_state_holds_names_endpoints_ports_and_the_nodes_own_records() -> None:

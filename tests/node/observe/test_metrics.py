@@ -2,13 +2,13 @@
 
 import pytest
 
+from shoal.engines.simulator.loop import run
+from shoal.engines.simulator.world import World
 from shoal.node.edge.clock import SystemClock
 from shoal.node.model.metrics import LATENCY_BOUNDS_S
 from shoal.node.model.status import DropCount
 from shoal.node.observe.latency import LatencyRecorder
 from shoal.node.observe.metrics import QUIET_LOOKS, DropCountIncreaseDetector
-from shoal.simulator.loop import run
-from shoal.simulator.world import World
 from tests.support.snapshots import snapshot
 
 

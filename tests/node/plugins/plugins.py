@@ -4,9 +4,9 @@ import json
 from typing import Any
 
 from deploy.plugins.example import ExamplePlugin
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import settle
+from tests.shoal.engines.simulator.play import settle
 from tests.support.simulated_plugins import SimulatedPlugin
 
 

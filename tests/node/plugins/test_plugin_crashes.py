@@ -5,15 +5,15 @@ import json
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.agent import StalledWatch
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
 from shoal.node.errors import Unavailable
-from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, install, methods, spec, tables
 from tests.node.plugins.test_plugin_errors import CREATING
-from tests.shoal.simulator.play import play, settle, start
+from tests.shoal.engines.simulator.play import play, settle, start
 from tests.support.simulated_plugins import Misbehavior
 
 

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed, NodeError
-from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, Liar, calm, install, spec, tables
-from tests.shoal.simulator.play import play, settle, start
+from tests.shoal.engines.simulator.play import play, settle, start
 from tests.support.choice import one_in
 from tests.support.simulated_plugins import Misbehavior
 

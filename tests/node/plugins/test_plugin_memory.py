@@ -4,11 +4,11 @@ import gc
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import NotFound
 from shoal.node.model.compensation import Call
-from shoal.simulator.world import World
 from tests.node.plugins.plugins import install, spec
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 from tests.support.simulated_plugins import Misbehavior
 
 

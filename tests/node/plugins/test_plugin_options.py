@@ -2,12 +2,12 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, Subnet
-from shoal.simulator.world import World
 from tests.node.plugins.plugins import Liar, bodies, install, methods, spec
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 
 def test_a_plugin_hears_what_was_said_of_an_endpoint_and_of_its_container() -> None:

@@ -6,12 +6,12 @@ from typing import Any
 import pytest
 
 from deploy.plugins.example import ExamplePlugin
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed, NodeError, NotFound
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, Liar, bodies, install, methods, spec
-from tests.shoal.simulator.play import play, reaches, run, settle, start
+from tests.shoal.engines.simulator.play import play, reaches, run, settle, start
 from tests.support.simulated_plugins import Misbehavior
 
 

@@ -3,10 +3,10 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.output import DockerLogsOptions
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpStream
-from shoal.simulator.world import World
 
 
 def sandbox_of(world: World, node: str, name: str) -> Sandbox:

@@ -2,13 +2,13 @@
 
 import re
 
+from shoal.engines.simulator.clients import SimulatedDockerClient
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
 from shoal.node.model.container import ContainerSpec
-from shoal.simulator.clients import SimulatedDockerClient
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault, heal
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.breaking import fault, heal
+from tests.shoal.engines.simulator.play import play, settle
 
 SHOWN = "conntrack: {} connections {}\n"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from shoal.node.model.container import ContainerSpec, ExecSpec
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 ROUTE = "ip route add 10.78.0.0/24 via 172.17.0.9"
 REFUSED = "ip: RTNETLINK answers: Operation not permitted\n"

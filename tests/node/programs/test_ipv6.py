@@ -9,8 +9,8 @@ from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.model.network import NetworkSpec
 from tests.node.programs.containers import sandbox_of
-from tests.shoal.simulator.breaking import fault, serving
-from tests.shoal.simulator.play import play, run, settle, start
+from tests.shoal.engines.simulator.breaking import fault, serving
+from tests.shoal.engines.simulator.play import play, run, settle, start
 
 
 async def two(world, **options):

@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import NetworkSpec
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.streams import TcpListener, TcpStream
 from shoal.node.stack.tcp.connection import TIME_WAIT_S
-from shoal.simulator.world import World
 from tests.node.programs.containers import read_all, sandbox_of
-from tests.shoal.simulator.play import play, start
+from tests.shoal.engines.simulator.play import play, start
 
 AT_ONCE = 500
 ROUNDS = 4

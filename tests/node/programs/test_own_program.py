@@ -3,13 +3,13 @@
 import re
 from pathlib import Path
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import NetworkSpec
 from shoal.node.programs import applets
 from shoal.node.programs.process import Process
 from shoal.node.programs.table import PROGRAMS
-from shoal.simulator.world import World
 from tests.node.programs.containers import log_of
-from tests.shoal.simulator.play import play, run, start
+from tests.shoal.engines.simulator.play import play, run, start
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/reference/experiments/simulation.md"
 

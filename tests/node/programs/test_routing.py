@@ -7,7 +7,7 @@ from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.node.model.output import DockerAttachOptions
 from tests.node.programs.containers import sandbox_of
-from tests.shoal.simulator.play import play, start
+from tests.shoal.engines.simulator.play import play, start
 
 ADMIN = {"CapAdd": ["NET_ADMIN"]}
 KERNEL = "ip: RTNETLINK answers: "

@@ -8,15 +8,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.output import DockerAttachOptions
 from shoal.node.programs.options import REAL_ONES, UnsupportedUsage
 from shoal.node.programs.shell.grammar import parse_script
 from shoal.node.programs.shell.words import ShellSyntaxError
 from shoal.node.programs.terminal import LineDiscipline, to_terminal_newlines
-from shoal.simulator.world import World
 from tests.node.programs.containers import log_of
-from tests.shoal.simulator.play import Outcome, play, run, settle, start
+from tests.shoal.engines.simulator.play import Outcome, play, run, settle, start
 
 MEMORY_BYTES_MAX = 100_000_000
 

@@ -5,15 +5,15 @@ import re
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.container import ContainerSpec
 from shoal.node.model.network import NetworkSpec
 from shoal.node.programs.applets import PROGRAMS
 from shoal.node.programs.options import REAL_ONES
 from shoal.node.runtime.signals import SIGINT
-from shoal.simulator.world import World
 from tests.node.programs.containers import log_of
 from tests.node.programs.test_shell import sh
-from tests.shoal.simulator.play import Outcome, overlay, play, run, settle, start
+from tests.shoal.engines.simulator.play import Outcome, overlay, play, run, settle, start
 
 TAKE_ANYTHING = ("true", ":", "false", "echo", "hello", "test", "[", "docker-entrypoint.sh", "busybox")
 

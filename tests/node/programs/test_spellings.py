@@ -3,7 +3,7 @@
 import pytest
 
 from tests.node.programs.test_routing import shell
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 HOP = "172.17.0.9"
 

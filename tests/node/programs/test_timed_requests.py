@@ -6,13 +6,13 @@ from contextlib import closing
 import msgspec
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.frames import demultiplex_text
 from shoal.node.api.http import Request
 from shoal.node.model.timed_request import TimedRequest, TimedResult
-from shoal.simulator.world import World
 from tests.node.networks.test_port_mapper import sandbox
 from tests.node.services.asking import ask
-from tests.shoal.simulator.play import overlay, play, start
+from tests.shoal.engines.simulator.play import overlay, play, start
 
 
 async def send(world: World, **fields: object) -> TimedResult:

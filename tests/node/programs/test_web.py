@@ -7,13 +7,13 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.model.network import NetworkSpec
 from shoal.node.programs.files import FILES_BYTES_MAX
 from shoal.node.programs.web import CONNECTIONS_MAX, LINGER_S, REQUEST_S
 from shoal.node.stack.sandbox import Sandbox
-from shoal.simulator.world import World
 from tests.node.programs.containers import called, log_of, read_all, sandbox_of
-from tests.shoal.simulator.play import Outcome, address_of, play, run, start
+from tests.shoal.engines.simulator.play import Outcome, address_of, play, run, start
 
 Scenario = Callable[[World, Sandbox, str], Awaitable[None]]
 GET = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"

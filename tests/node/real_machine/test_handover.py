@@ -2,12 +2,12 @@
 
 import pytest
 
-from shoal.simulator import loop
-from shoal.simulator.world import World
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from tests.node.networks.test_port_mapper import publish
 from tests.node.real_machine.test_station import Listeners
 from tests.node.services.asking import create, published
-from tests.shoal.simulator.play import settle
+from tests.shoal.engines.simulator.play import settle
 
 
 async def run_container(world, name, *ports):

@@ -4,17 +4,17 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.interfaces import NullPortPublisher
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator import loop
-from shoal.simulator.world import World
 from tests.node.networks.test_port_mapper import LAN_1, ask, publish, sandbox, serving
 from tests.node.stack.cable import serve_udp
-from tests.shoal.simulator.play import settle, start
+from tests.shoal.engines.simulator.play import settle, start
 
 
 class Listeners(NullPortPublisher):

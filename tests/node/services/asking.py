@@ -4,7 +4,7 @@ import json
 from typing import Any
 from urllib.parse import quote
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 
 
 async def ask(world: World, method: str, path: str, body: object = None, node: str = "node-1") -> Any:

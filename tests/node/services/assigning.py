@@ -6,14 +6,14 @@ from typing import Any
 
 import msgspec
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Delete, Put, Transaction
 from shoal.node.model.service import LeaderRecord, TaskRecord, TaskStatus
 from shoal.node.model.service_spec import TaskContainerSpec, TaskSpec
 from shoal.node.model.times import format_rfc3339
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.simulator.world import World
-from tests.shoal.simulator import play as simulated
+from tests.shoal.engines.simulator import play as simulated
 
 LEADER = "node-1"
 SLEEPS = TaskContainerSpec(image="alpine", args=("sleep", "100000"))

@@ -4,6 +4,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane
@@ -12,10 +13,9 @@ from shoal.node.model.service import LeaderRecord, TaskRecord
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.store_cache import StoreCache
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, service_body
-from tests.shoal.simulator.breaking import fault
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.breaking import fault
+from tests.shoal.engines.simulator.play import play, settle
 
 DOWN_AFTER_S = 3.0 + 15.0
 """The lease, and the setting node_down_after_s."""

@@ -1,8 +1,8 @@
 """`docker events` on a manager: what happens to services, nodes, secrets and networks of the swarm."""
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 from tests.node.services.asking import ask, create, update
-from tests.shoal.simulator.play import overlay, play, settle
+from tests.shoal.engines.simulator.play import overlay, play, settle
 
 SCOPE = "swarm"
 

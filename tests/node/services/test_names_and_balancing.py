@@ -4,11 +4,11 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed
 from shoal.node.model.container import ContainerSpec
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, published, update
-from tests.shoal.simulator.play import overlay, play, run, settle
+from tests.shoal.engines.simulator.play import overlay, play, run, settle
 
 
 async def serve(world: World, name: str = "web", *, replicas: int = 3, **more: Any) -> str:

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 from tests.node.services.asking import ask, filters
-from tests.shoal.simulator.play import overlay, play, settle
+from tests.shoal.engines.simulator.play import overlay, play, settle
 
 RECORDED = json.loads(
     (Path(__file__).parents[2] / "data" / "engine-recordings" / "services.json").read_text()

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.model.container import ExecSpec
 from shoal.node.model.service import SecretRecord
@@ -14,9 +15,8 @@ from shoal.node.services import sealing
 from shoal.node.services.task_controller import NO_ACCESS
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 PASSWORD = b"hunter2 \xff\x00"
 EVERYWHERE = {"Global": {}}

@@ -3,11 +3,11 @@
 import asyncio
 from typing import Any
 
+from shoal.engines.simulator.world import World
 from shoal.node.api.frames import demultiplex_text
 from shoal.node.api.http import Request, StreamingResponse
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, filters, refused, service_body
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 ALL = "logs?stdout=1&stderr=1&tail=all"
 

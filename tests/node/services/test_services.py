@@ -1,10 +1,10 @@
 """`docker service`: created, found, changed and removed."""
 
+from shoal.engines.simulator.world import World
 from shoal.node.services.virtual_addresses import NETWORKS_MAX
 from shoal.node.state import keys
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, filters, published, refused, service_body, update
-from tests.shoal.simulator.play import overlay, play, settle, swarm_keys
+from tests.shoal.engines.simulator.play import overlay, play, settle, swarm_keys
 
 
 def test_a_service_is_shown_as_the_engine_shows_it_on_every_manager() -> None:

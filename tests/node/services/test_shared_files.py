@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from shoal.simulator.world import World
+from shoal.engines.simulator.world import World
 from tests.node.services.asking import ask, create, filters, refused, service_body
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.play import play
 
 DATA = b64encode(b"swordfish").decode()
 

@@ -5,11 +5,11 @@ from contextlib import aclosing
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Unavailable
 from shoal.node.model.output import DockerLogsOptions
 from shoal.node.model.service import TaskRecord
 from shoal.node.model.service_spec import TaskContainerSpec
-from shoal.simulator.world import World
 from tests.node.services.assigning import assign, becomes, play, write
 
 TALKS = TaskContainerSpec(image="alpine", args=("sh", "-c", "echo one; echo two >&2; sleep 5; echo three"))

@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
@@ -22,7 +23,6 @@ from shoal.node.model.service_spec import (
     TaskSpec,
 )
 from shoal.node.services.task_controller import STARTS_MAX
-from shoal.simulator.world import World
 from tests.node.services.asking import ask
 from tests.node.services.assigning import (
     SLEEPS,

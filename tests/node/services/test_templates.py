@@ -4,11 +4,11 @@ from base64 import b64encode
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.services.templates import EXAMPLE, expand_secret_or_config, expand_template
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused, service_body
 from tests.node.services.test_service_logs import ALL, lines, read
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 EXPANDED = [
     ('a {{- "b" -}} c', "abc"),

@@ -7,6 +7,7 @@ from itertools import permutations
 
 import pytest
 
+from shoal.engines.simulator.snapshots import count_unaccounted_frames
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.partition import Partition
@@ -15,9 +16,8 @@ from shoal.node.config import ConfigError, SettingsSource, merge_sources
 from shoal.node.datapath.drops import LINK_DROPS, DropReason
 from shoal.node.model.network import NetworkSpec
 from shoal.node.topology import Link, Topology
-from shoal.simulator.snapshots import count_unaccounted_frames
-from tests.shoal.simulator.breaking import fault, heal, members, sandbox
-from tests.shoal.simulator.play import address_of, overlay, play, settle, start
+from tests.shoal.engines.simulator.breaking import fault, heal, members, sandbox
+from tests.shoal.engines.simulator.play import address_of, overlay, play, settle, start
 
 HOSTS = {"eu": ("node-1", "node-2"), "us": ("node-3", "node-4")}
 WIRE_S = 0.0005

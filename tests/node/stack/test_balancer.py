@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from scapy.layers.inet import IP, TCP, UDP
 from scapy.packet import Raw
 
+from shoal.engines.simulator.loop import run
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.address import parse_ipv4
 from shoal.node.model.failpoint import OPEN, PacketFaultEffect
@@ -23,7 +24,6 @@ from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.translation.back_ends import BalancerBackendPool
 from shoal.node.stack.translation.balancer import Balancer, NoBackendAvailable
 from shoal.node.stack.translation.offloads import OFFLOAD_AFTER
-from shoal.simulator.loop import run
 from tests.node.stack.test_sandbox import Room, soon
 
 SERVICE = "10.0.1.100"

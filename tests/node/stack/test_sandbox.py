@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.loop import VirtualClock, run
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.datapath.switchboard import Switchboard
@@ -16,7 +17,6 @@ from shoal.node.stack.echo import EchoError, EchoReply
 from shoal.node.stack.inspect import AddressSnapshot
 from shoal.node.stack.sandbox import Sandbox
 from shoal.node.stack.sockets import SOCKETS_MAX, UdpSocket
-from shoal.simulator.loop import VirtualClock, run
 from tests.node.stack.cable import serve_udp
 
 

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Delete, KeyValue, Put, Transaction
 from shoal.node.errors import NodeError
 from shoal.node.state import keys
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, published, update
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 
 JUNK = (1, "junk", ["junk"])
 NODE_SPEC = {"Role": "manager", "Availability": "drain"}

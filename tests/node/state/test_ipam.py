@@ -6,13 +6,13 @@ from ipaddress import IPv4Network
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Failed, Forbidden
 from shoal.node.model.network import NetworkRecord, NetworkSpec, Subnet
 from shoal.node.state import ipam
 from shoal.node.state.network_index import NetworkIndex
 from shoal.node.state.pools import AllocatedSubnets
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.shoal.engines.simulator.play import play, reaches, settle, start
 from tests.support.choice import one_in
 
 

@@ -6,14 +6,14 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.loop import VirtualClock
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Compare, Put, Transaction
 from shoal.node.errors import Unavailable
 from shoal.node.state import keys
 from shoal.node.state.store_cache import CHANGE_TIMEOUT_S, StoreCache
 from shoal.node.state.view import View
-from shoal.simulator import loop
-from shoal.simulator.loop import VirtualClock
 
 KEY = keys.NETWORKS_GUARD
 

@@ -5,6 +5,7 @@ import json
 import msgspec
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import Delete, KeyChangeEvent, KeyValue, Put, Transaction, WatchEventBatch
 from shoal.node.model.network import NetworkRecord
@@ -12,8 +13,7 @@ from shoal.node.model.times import NEVER
 from shoal.node.state import keys
 from shoal.node.state.codec import encode
 from shoal.node.state.view import View
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 NETWORK = NetworkRecord(id="n1", name="shop", driver="bridge", scope="local", created=NEVER)
 PLACES = (

@@ -4,14 +4,14 @@ from urllib.parse import quote
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.chaos.impairments.agent import StalledWatch
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused
-from tests.shoal.simulator.breaking import fault, heal
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.breaking import fault, heal
+from tests.shoal.engines.simulator.play import play
 
 LOCAL = '{"scope": {"local": true}}'
 KINDS = ("services", "secrets", "configs", "networks")

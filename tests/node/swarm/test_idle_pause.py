@@ -1,10 +1,10 @@
 """A node that saves CPU time probes rarely, and yet notices the start and the end of a partition at once."""
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
-from shoal.simulator.world import World
-from tests.shoal.simulator.breaking import fault
-from tests.shoal.simulator.play import play
+from tests.shoal.engines.simulator.breaking import fault
+from tests.shoal.engines.simulator.play import play
 
 
 def test_probes_pause_only_while_no_fault_changes() -> None:

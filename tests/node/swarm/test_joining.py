@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.errors import Conflict, InvalidParameter, Unavailable
 from shoal.node.model.join_token import ca_certificate_fingerprint, parse
 from shoal.node.model.member import Role
 from shoal.node.swarm.joining import JoinRequest
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.play import play, settle
 
 AUTHORITY = ca_certificate_fingerprint(b"an authority")
 NO_TOKEN = "A valid join token is necessary to join this cluster$"

@@ -2,13 +2,13 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.kvstore.store import Delete, Transaction
 from shoal.node.errors import InvalidParameter, NodeError, Unavailable
 from shoal.node.model.facts import SwarmNodeWithStatus
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.network import NetworkSpec, Subnet
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start, swarm_keys
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start, swarm_keys
 
 DOWN_S = 4.0
 WORKER = NodeSpec(role="worker", availability="active", labels={})

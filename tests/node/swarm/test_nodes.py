@@ -7,12 +7,21 @@ import sys
 import msgspec
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
-from shoal.simulator.world import World
-from tests.shoal.simulator.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys
+from tests.shoal.engines.simulator.play import (
+    address_of,
+    overlay,
+    play,
+    reaches,
+    run,
+    settle,
+    start,
+    swarm_keys,
+)
 
 LEASE_S = 3.0
 

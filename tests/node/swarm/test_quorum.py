@@ -2,15 +2,15 @@
 
 import pytest
 
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.injections import fault_injection_requests
-from shoal.simulator.world import World
 from tests.node.services.asking import ask, create, refused, service_body
-from tests.shoal.simulator.breaking import fault
-from tests.shoal.simulator.play import play, settle
+from tests.shoal.engines.simulator.breaking import fault
+from tests.shoal.engines.simulator.play import play, settle
 
 CONFIG = {"Name": "c", "Data": "eA=="}
 WRITES = [

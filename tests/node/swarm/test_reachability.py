@@ -6,16 +6,16 @@ import json
 import pytest
 
 import shoal
+from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.kinds import BETWEEN_NODES, Flows, Mode, Plane
 from shoal.node.swarm.reachability import PeerReachability
-from shoal.simulator.world import World
 from tests.node.forming.test_data_path import close
 from tests.node.services.asking import ask, published
 from tests.node.services.test_names_and_balancing import knock, lan_address, serve
-from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox
-from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.shoal.engines.simulator.breaking import fault, fetch, heal, sandbox
+from tests.shoal.engines.simulator.play import overlay, play, reaches, settle, start
 from tests.support.choice import one_in
 
 ONE, TWO, THREE, FOUR, FIVE = (f"node-{number}" for number in range(1, 6))

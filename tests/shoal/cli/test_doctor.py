@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from shoal.advice.packages import LinuxDistribution, install_command
 from shoal.cli import doctor
-from shoal.guest.kernel import build
-from shoal.node.edge.builtin_images import programs
+from shoal.engines.guest.kernel import build
+from shoal.node.builtin_images import programs
+from shoal.system.advice.packages import LinuxDistribution, install_command
 from tests.support.session import need_command
 from tests.support.stand_ins import stand_in
 

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from tests.shoal.maelstrom.runs import PROGRAMS
+from tests.shoal.course.maelstrom.runs import PROGRAMS
 from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
@@ -72,10 +72,18 @@ def test_a_search_keeps_its_failure_after_a_signal(command, number, send, jails)
 @pytest.mark.parametrize(
     ("command", "interrupted", "word"),
     [
-        ("sim passes.yaml", "shoal.engines.simulator.SimulatorEngine.play_scenario", "undecided"),
-        ("sim passes.yaml --seeds 9", "shoal.engines.simulator.explore", "undecided"),
-        ("sim fails.yaml", "shoal.engines.simulator.SimulatorEngine.replay_to_confirm_failure", "failed"),
-        ("sim fails.yaml --shrink", "shoal.engines.simulator.SimulatorEngine.shrink_scenario", "failed"),
+        ("sim passes.yaml", "shoal.engines.simulator.engine.SimulatorEngine.play_scenario", "undecided"),
+        ("sim passes.yaml --seeds 9", "shoal.engines.simulator.engine.explore", "undecided"),
+        (
+            "sim fails.yaml",
+            "shoal.engines.simulator.engine.SimulatorEngine.replay_to_confirm_failure",
+            "failed",
+        ),
+        (
+            "sim fails.yaml --shrink",
+            "shoal.engines.simulator.engine.SimulatorEngine.shrink_scenario",
+            "failed",
+        ),
         ("play passes.yaml", "shoal.cluster.lifecycle.start", "undecided"),
         (ECHO, "shoal.cli.maelstrom_runs.play", "undecided"),
         (f"{ECHO} --seeds 9", "shoal.cli.maelstrom_runs.play_seeds", "undecided"),

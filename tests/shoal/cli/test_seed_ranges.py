@@ -11,14 +11,14 @@ from shoal.cli.main import shoal
 from shoal.cli.seed_ranges import parse_seeds
 from shoal.course.loading.load import find
 from shoal.course.workplace import StudentLabFolder
-from shoal.engines import simulator  # noqa: F401 - if first imported under a mock, it would keep that mock
-from tests.shoal.maelstrom.runs import PROGRAMS
+from shoal.engines.simulator import engine  # noqa: F401 - if first imported under a mock, it would keep that mock
+from tests.shoal.course.maelstrom.runs import PROGRAMS
 
 SCENARIO = Path(__file__).parents[3] / "examples" / "partition.yaml"
 MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
 PLAYS_SEEDS = "shoal.cli.maelstrom_runs.MaelstromTestRunner._play_on_virtual_time"
 WITH_SEED = {
-    f"sim {SCENARIO}": "shoal.engines.simulator.explore",
+    f"sim {SCENARIO}": "shoal.engines.simulator.engine.explore",
     "incident run stale-dns": "shoal.cli.commands.incident.explore",
     MAELSTROM: PLAYS_SEEDS,
 }

@@ -51,7 +51,7 @@ def test_env_imports_no_client_of_the_network():
 def test_no_command_imports_an_engine_before_it_runs():
     """A dataclass resolves the lazy imports in its annotations, and so undoes them unseen."""
     _, modules = started("-c", "import shoal.cli.commands.lab, shoal.cli.commands.sim")
-    assert not modules & {"shoal.search.seeds", "shoal.maelstrom.shrink", "asyncio"}
+    assert not modules & {"shoal.engines.search.seeds", "shoal.course.maelstrom.shrink", "asyncio"}
 
 
 def test_a_narrow_terminal_gets_wrapped_lines():

@@ -8,12 +8,12 @@ import pytest
 from click.testing import CliRunner
 
 import shoal
-from shoal.advice.packages import LinuxDistribution
 from shoal.cli import doctor
 from shoal.cli.commands import play, scenario
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose import runner
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.engines.live.compose import runner
+from shoal.system.advice.packages import LinuxDistribution
+from shoal.testbed.interface import Unsupported
 from tests.support.stand_ins import stand_in
 
 MODEL = json.dumps({"services": {"box": {"image": "alpine"}}})

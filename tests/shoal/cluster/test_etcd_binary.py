@@ -6,7 +6,6 @@ import tarfile
 
 import pytest
 
-from shoal.advice.packages import LinuxDistribution
 from shoal.cluster.layout import ClusterOptions, build_node_entries
 from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume, etcd_binary_of_cluster
 from shoal.cluster.live.etcd_binary import (
@@ -15,8 +14,9 @@ from shoal.cluster.live.etcd_binary import (
     find_binary,
     install_instructions,
 )
-from shoal.cluster.live.versions import parse_version
+from shoal.cluster.live.program_versions import parse_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
+from shoal.system.advice.packages import LinuxDistribution
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.stand_ins import stand_in
 

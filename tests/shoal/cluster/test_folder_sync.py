@@ -15,7 +15,7 @@ import pytest
 
 from shoal.cluster.folder_sync import client, filling, kept, server, tree
 from shoal.cluster.folder_sync.client import FolderSync
-from shoal.node.edge.keeper.sync_barrier import wait_for_folder_sync
+from shoal.node.keeper.sync_barrier import wait_for_folder_sync
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.usefixtures("crun")

@@ -7,9 +7,9 @@ import msgspec
 import pytest
 
 from shoal.cluster.hosts.clock import DRIFT_MAX, READINGS_MAX, ClockReading, HostClock
-from shoal.cluster.testbed.output_follower import _ContainerOutputJournal
+from shoal.engines.live.output_follower import _ContainerOutputJournal
 from shoal.node.model.output_events import Named, Wrote
-from shoal.scenario.worlds.transcript import ContainerOutputCollector
+from shoal.testbed.transcript import ContainerOutputCollector
 from tests.support.choice import one_in
 
 

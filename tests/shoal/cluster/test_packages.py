@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from shoal.advice import packages
-from shoal.advice.packages import LinuxDistribution, install_command
-from shoal.guest.kernel.build import TOOLS
-from shoal.node.edge.builtin_images.tools import NETWORK_TOOLS
+from shoal.engines.guest.kernel.build import TOOLS
+from shoal.node.builtin_images.tools import NETWORK_TOOLS
+from shoal.system.advice import packages
+from shoal.system.advice.packages import LinuxDistribution, install_command
 from tests.support.sources import ROOT
 
 DEBIAN_12 = {"ID": "debian", "VERSION_CODENAME": "bookworm"}

@@ -14,7 +14,7 @@ from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.config import NodeConfig
 from shoal.node.state import keys
-from shoal.versions.release import current_release
+from shoal.system.versions.release import current_release
 from tests.support.real_etcd import some_member
 
 

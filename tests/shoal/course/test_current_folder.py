@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.advice.suggestions import SCRIPT
+from shoal.system.advice.suggestions import SCRIPT
 from tests.shoal.course.handing_in import answer, hand_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from shoal.pools.dask_pool import dask_executor
+from shoal.engines.search.pools.dask_pool import dask_executor
+from shoal.engines.simulator.explore import explore
 from shoal.scenario.files.load import load
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.simulator.explore import explore
+from shoal.testbed.interface import Unsupported
 from tests.shoal.course.dask_cluster import dask_cluster
 from tests.shoal.course.handing_in import GRADE, answer, contents, grade, hand_in
 

@@ -9,8 +9,8 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from shoal.course.submissions import write_files
-from tests.shoal.maelstrom.runs import PROGRAMS
-from tests.shoal.maelstrom.test_explanations import diagram_in
+from tests.shoal.course.maelstrom.runs import PROGRAMS
+from tests.shoal.course.maelstrom.test_explanations import diagram_in
 
 pytestmark = pytest.mark.slow
 

@@ -11,11 +11,11 @@ from shoal.course.grading import grade
 from shoal.course.job import GradingJob
 from shoal.course.lab import LabError, LabRunConfig
 from shoal.course.loading.load import find, load
+from shoal.course.maelstrom.programs.real_time import RealTimeProgram
+from shoal.course.maelstrom.real_time_gaps import DelayMonitor
+from shoal.course.maelstrom.settings import Limits
 from shoal.course.submissions import read_student_work, write_files
 from shoal.course.teacher.verify import solution_files
-from shoal.maelstrom.programs.real_time import RealTimeProgram
-from shoal.maelstrom.real_time_gaps import DelayMonitor
-from shoal.maelstrom.settings import Limits
 from shoal.node.model.gaps import Gap
 from tests.shoal.course.small_lab import LAB, PROGRAM, WRONG_PROGRAM, write_lab
 
@@ -89,7 +89,8 @@ def test_python_on_virtual_time_is_charged_only_for_its_share_of_a_processor(
 ):
     monkeypatch.setattr("shoal.course.checks.student_program.LIMITS", Limits(timeout_s=0.5))
     monkeypatch.setattr(
-        "shoal.simulator.kernel.fork_server.cpu_seconds_if_runnable", lambda _: time.monotonic() * share
+        "shoal.engines.simulator.kernel.fork_server.cpu_seconds_if_runnable",
+        lambda _: time.monotonic() * share,
     )
     program = b"for _ in range(50_000_000): pass\n" + PROGRAM
     assert first_mark(tmp_path, {"main.py": program}).state == state

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from shoal.cli.commands.judge import command
 from shoal.judge import CasRegister, Lock, Operation, Outcome, edn, jepsen, linearizable
 from shoal.judge.by_model import table
-from shoal.scenario.models import history_files
+from shoal.scenario.workload_models import history_files
 
 NEMESIS = '{:type :info, :process :nemesis, :f :read, :value [:isolated {"n1" #{"n2"}, [1] 1/2}]}'
 CRASH = r"""{:process 7, :type :info, :f :read, :exception #error {

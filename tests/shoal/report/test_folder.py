@@ -9,7 +9,7 @@ from shoal.cli.commands import play, sim
 from shoal.report.folder import write_run_folder
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Line, Result
-from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
+from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
 
 pytestmark = pytest.mark.slow
 

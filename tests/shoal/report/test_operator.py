@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from shoal.cli.scenario_results import scenario_report
+from shoal.engines.search.seeds import SearchOptions, SeedSearch
 from shoal.judge.verdict import Finding, Harm, Verdict
 from shoal.report.operator import operator_lines
 from shoal.report.remedies import remedies_for
@@ -14,7 +15,6 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.results.stores import Failover, StoreResult
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.model import Scenario
-from shoal.search.seeds import SearchOptions, SeedSearch
 
 REDIS = {"appendonly": "no", "min-replicas-to-write": "0"}
 

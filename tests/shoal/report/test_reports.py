@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
+from shoal.engines.simulator.play import play
 from shoal.judge import Finding, Verdict
 from shoal.report.junit import junit
 from shoal.report.markup import tag
@@ -27,7 +28,6 @@ from shoal.scenario.results.result import (
     WatchAnswer,
 )
 from shoal.scenario.schema.model import Scenario
-from shoal.simulator.play import play
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import scenario as planted
 

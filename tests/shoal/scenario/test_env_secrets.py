@@ -4,10 +4,10 @@ import random
 
 import pytest
 
-from shoal.cluster.testbed.compose_files import read_env_files
-from shoal.masking.known import known_secrets
+from shoal.engines.live.compose_files import read_env_files
 from shoal.scenario.files.env_values import parse_env_values
 from shoal.scenario.files.load import ScenarioError, load
+from shoal.system.masking.known import known_secrets
 
 SCENARIO = """
 containers: {db: {on: node-1, image: "redis:built-in"}}

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
-from shoal.simulator.play import play
 from tests.support.choice import one_in, sampled
 
 FOLDER = Path(__file__).parents[3] / "examples"

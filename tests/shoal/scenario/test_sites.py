@@ -12,10 +12,10 @@ import shoal
 from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import load as load_lab
 from shoal.course.teacher.autograder import write_autograder
+from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.topology import topology_of
-from shoal.simulator.play import play
 from tests.support.choice import for_releases, sampled
 from tests.support.idle_faults import allowing_idle_faults
 

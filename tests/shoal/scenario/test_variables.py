@@ -3,7 +3,7 @@
 import pytest
 
 import shoal
-from shoal.cluster.testbed.compose.runner import read_model
+from shoal.engines.live.compose.runner import read_model
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.schema.variables import variable_values_for_seed
 from tests.support.varied_project import write_project

@@ -8,12 +8,12 @@ from types import ModuleType
 import pytest
 
 import shoal
-from shoal.scripting import swarm, worlds
+from shoal.scripting import entry, swarm
 
 PAGE = Path(__file__).parents[3] / "docs/reference/experiments/python.md"
 
 
-@pytest.mark.parametrize("module", [swarm, worlds])
+@pytest.mark.parametrize("module", [swarm, entry])
 def test_examples_in_docstrings(module: ModuleType) -> None:
     outcome = doctest.testmod(module)
     assert outcome.attempted > 0

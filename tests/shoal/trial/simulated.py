@@ -17,20 +17,20 @@ from unittest import mock
 from msgspec.structs import replace
 
 from shoal.cluster.calls.call_log import CallLog
+from shoal.docker.compose.names import NAME, PROJECT_LABEL, run_name
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.client import ok
+from shoal.docker.deployment.set_up import set_up
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.testbed import open_simulation
+from shoal.engines.simulator.world import Timing, WorldListener
 from shoal.node.programs.pausing import PausableCoroutine, PauseSwitch
 from shoal.node.programs.resolve import address_of
 from shoal.node.programs.table import PROGRAMS
-from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.client import ok
-from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.observers.parties import InfrastructureSlowdown
-from shoal.scenario.play.run import Run
+from shoal.play.checks.parties import InfrastructureSlowdown
+from shoal.play.run import Run
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Outcome
-from shoal.simulator import loop
-from shoal.simulator.testbed import open_simulation
-from shoal.simulator.world import Timing, WorldListener
+from shoal.testbed.interface import Outcome
 from shoal.trial import runner
 from shoal.trial.judge.ids import broad_id
 from shoal.trial.options import TryCommandOptions

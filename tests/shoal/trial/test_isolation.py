@@ -13,10 +13,10 @@ import pytest
 
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.processes import ignore_interrupts
-from shoal.scenario.compose.binds import Bind
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine import commands
+from shoal.docker.compose.binds import Bind
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.testbed.interface import Unsupported
+from shoal.trial.docker_proxy import commands
 from shoal.trial.live import hosting, sharing
 from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.options import TryCommandOptions

@@ -6,11 +6,11 @@ from unittest import mock
 import pytest
 
 from shoal.cluster.calls.entries import Connection, Link
-from shoal.scenario.automatic.comeback import ComebackCheck, ContainerState
-from shoal.scenario.automatic.facts import Disturbance, Facts
-from shoal.scenario.automatic.programs import Program
+from shoal.play.checks.automatic.comeback import ComebackCheck, ContainerState
+from shoal.play.checks.automatic.facts import Disturbance, Facts
+from shoal.play.checks.automatic.programs import Program
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.exits import ProgramExit
+from shoal.testbed.exits import ProgramExit
 from shoal.trial import records
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.breakage import find_symptoms

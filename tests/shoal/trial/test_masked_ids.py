@@ -6,8 +6,8 @@ from contextlib import suppress
 
 import pytest
 
-from shoal.masking.known import known_secrets
-from shoal.masking.rules import Source
+from shoal.system.masking.known import known_secrets
+from shoal.system.masking.rules import Source
 from shoal.trial.report.formats import as_json, as_junit
 from shoal.trial.report.page import try_report_html
 from shoal.trial.report.summary import try_report_lines

@@ -12,8 +12,8 @@ from unittest import mock
 import pytest
 
 from shoal.cli.try_runs import TryCommand
-from shoal.masking.known import known_secrets
-from shoal.masking.rules import Source
+from shoal.system.masking.known import known_secrets
+from shoal.system.masking.rules import Source
 from shoal.trial import named_files
 from shoal.trial.entry import ProjectTrial
 from shoal.trial.named_files import NamedFiles

@@ -6,14 +6,14 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from shoal.masking.known import known_secrets
-from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.schema import model
 from shoal.scenario.schema.saved_finding import FINDING_KINDS, SavedFinding
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.saved_finding import finding_problems
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.system.masking.known import known_secrets
+from shoal.testbed.interface import Unsupported
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import NotTested
 from shoal.trial.judge.conclusions import Measured

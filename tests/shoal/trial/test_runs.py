@@ -11,9 +11,9 @@ import pytest
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.entries import Connection
 from shoal.cluster.record import ClusterError
+from shoal.engines.simulator.testbed import SimulatedTestbed
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.schema.saved_finding import SavedFinding
-from shoal.simulator.testbed import SimulatedTestbed
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.saved import outcome_of_replay

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from shoal.simulator import loop
+from shoal.engines.simulator import loop
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.plan.schedule import FIRST_COPY, HOLDS, Schedule
 from shoal.trial.stage.turns import Turns

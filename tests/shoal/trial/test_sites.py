@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.calls.entries import Connection, Link
+from shoal.docker.compose.names import NAME
+from shoal.docker.compose.project import DeployableComposeProject
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.scenario.compose.names import NAME
-from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.graph import call_graph_edges, calls_at_start
 from shoal.trial.evidence.jobs import Mark, messages_of

@@ -5,17 +5,17 @@ import json
 
 import pytest
 
-from shoal.cluster.testbed.compose.runner import ComposeProjectRunner, read_model
-from shoal.cluster.testbed.interrupts import run_until_interrupt
-from shoal.cluster.testbed.play import temporary_cluster
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.idle import ALL_PROFILES, command_in_service
-from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.play.run import Run
+from shoal.docker.compose.idle import ALL_PROFILES, command_in_service
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.set_up import set_up
+from shoal.engines.live.compose.runner import ComposeProjectRunner, read_model
+from shoal.engines.live.interrupts import run_until_interrupt
+from shoal.engines.live.play import temporary_cluster
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.play.run import Run
 from shoal.scenario.schema.model import ExecStep, Scenario
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.testbed.interface import StepFailed
 from shoal.trial.live.tests_service import (
     start_with_tests_service,
     with_tests_service,

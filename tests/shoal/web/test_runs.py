@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from shoal.engines.simulator.play import play
 from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
+from shoal.play.faults.fork import remove_faults_after_times
 from shoal.report.run_page import run_page_data
-from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.results.result import Line, Result, WatchAnswer
-from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.runs import RunRecording, record_simulation

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
+from shoal.engines.simulator.play import play
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.flows import FlowCounts, FlowTotals
 from shoal.node.model.overview import HostOverview, Overview, PortOverview
 from shoal.report.run_page import run_page_data
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Result
-from shoal.simulator.play import play
 from shoal.web import document
 from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder

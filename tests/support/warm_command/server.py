@@ -15,7 +15,7 @@ import sys
 
 from client import REFUSED, inheritance
 
-from shoal.linux.syscalls import pidfd_open  # conda-forge's Python lacks os.pidfd_open
+from shoal.system.linux.syscalls import pidfd_open  # conda-forge's Python lacks os.pidfd_open
 
 PACKAGES = "cli cli.commands course course.teacher engines maelstrom report search web"
 """Their modules import nearly all that a command needs."""

@@ -7,11 +7,11 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.guest.choice import load_scenario_and_choose_engine
-from shoal.guest.experiment import Experiment
-from shoal.guest.machine import GuestMachine
-from shoal.guest.messages import Play
-from shoal.scenario.worlds.testbed import Unsupported
+from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.guest.experiment import Experiment
+from shoal.engines.guest.machine import GuestMachine
+from shoal.engines.guest.messages import Play
+from shoal.testbed.interface import Unsupported
 from tests.tools.bench import cpu
 from tests.tools.bench.bench_crash_points import CRASH_POINTS
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Row, Section, Ways

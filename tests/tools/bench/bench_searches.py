@@ -28,8 +28,8 @@ POLL_S = 0.5
 PREPARE = """
 import sys
 from pathlib import Path
-from shoal.guest.choice import load_scenario_and_choose_engine
-from shoal.guest.experiment import Experiment
+from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.guest.experiment import Experiment
 Experiment(load_scenario_and_choose_engine(Path(sys.argv[1]))[0]).close()
 """
 """Packs the archives of a scenario, which only the first round would otherwise pay for."""

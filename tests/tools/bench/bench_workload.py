@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from shoal.cluster.testbed.play import play
+from shoal.engines.live.play import play
 from shoal.scenario.files.load import parse
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
 from tests.tools.bench.networks import require

@@ -9,7 +9,7 @@ from statistics import mean
 
 import cpu
 
-from shoal.guest.experiment import Experiment
+from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 BRANCHES, SEEDS_OF_ROOT = 4, 20

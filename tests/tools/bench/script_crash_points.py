@@ -12,7 +12,7 @@ from pathlib import Path
 
 import cpu
 
-from shoal.guest.experiment import Experiment
+from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 POINT = re.compile(r"just (before|after) (\w+) \d+ of (\S+)")

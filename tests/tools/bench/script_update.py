@@ -5,8 +5,8 @@ import json
 import time
 from typing import Any
 
-from shoal.simulator import loop
-from shoal.simulator.world import World
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.world import World
 
 NODES, TASKS, AT_A_TIME, UPDATE_S = 50, 1000, 20, 60
 

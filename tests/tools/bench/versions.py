@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from shoal.machine.xdg import cache_home
+from shoal.system.machine.xdg import cache_home
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
@@ -57,7 +57,7 @@ class Version:
     def build_guest_kernel(self) -> None:
         """Build the guest kernel unless it is cached, so that no measurement pays for the build."""
         call = "build.find_or_build_kernel(build.Progress(), downloads=True)"
-        self.run("python", "-c", f"from shoal.guest.kernel import build; {call}")
+        self.run("python", "-c", f"from shoal.engines.guest.kernel import build; {call}")
 
     def compile(self) -> None:
         """Cache the bytecode, so that no round pays for it."""

@@ -10,8 +10,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from shoal.cli.seed_ranges import is_seed_count, parse_seeds
-from shoal.scenario.invariants.catalogue import KINDS
-from shoal.simulator.play import play
+from shoal.engines.simulator.play import play
+from shoal.play.checks.invariants.catalogue import KINDS
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import NAMES, Find, alone, explore, ordinary, scenario, showing
 

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import ExitStack
 from typing import Any
 
+from shoal.engines.simulator.exchange_reporter import TracingStore
 from shoal.kvstore import mvcc
 from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.store import Delete, Transaction, WatchEventBatch
@@ -12,8 +13,7 @@ from shoal.node.networks import reconciler
 from shoal.node.networks.endpoints import EndpointLifecycle
 from shoal.node.state import keys, store_cache, transactions, view, vni
 from shoal.node.swarm import membership
-from shoal.scenario.worlds.exchanges import SWARM
-from shoal.simulator.exchange_reporter import TracingStore
+from shoal.testbed.exchanges import SWARM
 from tests.tools.defects.planting import defect, swap
 
 # -- allocation -----------------------------------------------------------------------------------

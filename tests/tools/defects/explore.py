@@ -11,10 +11,10 @@ from pathlib import Path
 
 import msgspec
 
+from shoal.engines.simulator.play import play
 from shoal.node.errors import NodeError
 from shoal.scenario.files.load import load
 from shoal.scenario.schema.model import Scenario
-from shoal.simulator.play import play
 from tests.tools.defects.defects import Defect
 
 SCENARIOS = Path(__file__).parent / "scenarios"

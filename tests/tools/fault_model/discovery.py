@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Collection, Sequence
 from itertools import product
 
-from shoal.machine import timeouts
+from shoal.system.machine import timeouts
 from tests.tools.fault_model.cases import SMALL
 from tests.tools.fault_model.model import ANSWERED, Active, Exchange, expect
 from tests.tools.fault_model.routes import (

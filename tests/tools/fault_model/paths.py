@@ -13,11 +13,11 @@ from shoal.cluster.hosts.host import open_host
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import Cluster
-from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.simulator.loop import VirtualTimeLoop
+from shoal.engines.simulator.testbed import open_simulation
 from shoal.node.edge.fast_path.process import SOCKET
-from shoal.scenario.worlds.testbed import Testbed
-from shoal.simulator.loop import VirtualTimeLoop
-from shoal.simulator.testbed import open_simulation
+from shoal.testbed.interface import Testbed
 from tests.tools.fault_model.cases import Case
 from tests.tools.fault_model.play import Disagreement, Play
 from tests.tools.fault_model.routes import HOSTS

@@ -16,10 +16,10 @@ from itertools import product
 
 import msgspec
 
-from shoal.machine import timeouts
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.values import Seconds
+from shoal.system.machine import timeouts
 from tests.tools.fault_model.cases import LARGE, SMALL, Case, Fault
 from tests.tools.fault_model.discovery import wrong_names, wrong_shares
 from tests.tools.fault_model.model import (

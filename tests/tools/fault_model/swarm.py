@@ -10,9 +10,9 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import Any
 
-from shoal.machine import timeouts
-from shoal.scenario.worlds.channel import ExecStreams
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.system.machine import timeouts
+from shoal.testbed.channel import ExecStreams
+from shoal.testbed.interface import Testbed
 from tests.tools.fault_model import model, routes
 from tests.tools.fault_model.cases import Restart
 from tests.tools.fault_model.routes import (

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from shoal.scenario.files.load import parse
-from shoal.scenario.models.table import MODELS
+from shoal.scenario.workload_models.table import MODELS
 from tests.tools.known_truth.program.store import PATTERNS, READS
 
 PROGRAM = Path(__file__).parent / "program"

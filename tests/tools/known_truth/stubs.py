@@ -6,9 +6,9 @@ import math
 from dataclasses import dataclass
 from unittest.mock import patch
 
+from shoal.engines.simulator.play import play_with_observer
 from shoal.node.programs.resolve import address_of
 from shoal.node.programs.table import PROGRAMS
-from shoal.simulator.play import play_with_observer
 from tests.tools.known_truth.program.store import PORT, Store, printed, right
 
 PATIENCE_S = 3.0

@@ -28,7 +28,7 @@ from shoal.scenario.schema.fault_steps import (
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.testbed.interface import Testbed
 from tests.tools.nemesis.history import Absences, History
 
 LASTS_S = (1, 3, 8, 15)

@@ -8,17 +8,17 @@ import asyncio
 import json
 from dataclasses import dataclass
 
-from shoal.machine import timeouts
+from shoal.docker.deployment.client import DockerClient, error_message
+from shoal.docker.deployment.commands import TrackedContainer
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
-from shoal.scenario.docker.client import DockerClient, error_message
-from shoal.scenario.docker.commands import TrackedContainer
-from shoal.scenario.invariants.catalogue import create_invariants
-from shoal.scenario.invariants.snapshot import SwarmSnapshot
-from shoal.scenario.observers.invariant_runner import InvariantRunner
-from shoal.scenario.observers.recovery import SwarmRecoveryCheck
+from shoal.play.checks.convergence import SwarmRecoveryCheck
+from shoal.play.checks.invariants.catalogue import create_invariants
+from shoal.play.checks.invariants.runner import InvariantRunner
 from shoal.scenario.schema.containers import ScenarioContainer
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import Testbed
+from shoal.testbed.snapshot import SwarmSnapshot
 from tests.tools.nemesis.history import Absences, History
 from tests.tools.nemesis.nemesis import Nemesis
 from tests.tools.nemesis.users import PREFIX, User

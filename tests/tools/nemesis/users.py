@@ -10,9 +10,9 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.machine import timeouts
-from shoal.scenario.docker.client import error_message
-from shoal.scenario.worlds.testbed import Outcome, Testbed
+from shoal.docker.deployment.client import error_message
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import Outcome, Testbed
 from tests.tools.nemesis.history import Absences, History
 
 NETWORKS_MAX = 8

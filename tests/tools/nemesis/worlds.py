@@ -7,9 +7,9 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.simulator import loop
-from shoal.simulator.testbed import open_simulation
+from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.simulator import loop
+from shoal.engines.simulator.testbed import open_simulation
 from tests.tools.nemesis.history import History
 from tests.tools.nemesis.nemesis import MEMBERS
 from tests.tools.nemesis.stress import StressPlan, run_stress

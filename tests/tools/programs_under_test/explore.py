@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from shoal.pools.process_pool import play_seeds
+from shoal.engines.search.pools.process_pool import play_seeds
 from tests.tools.programs_under_test.libraries import LIBRARIES
 from tests.tools.programs_under_test.planted import BUGS
 from tests.tools.programs_under_test.run import Run

@@ -9,7 +9,7 @@ import sys
 from contextlib import closing, suppress
 from pathlib import Path
 
-from shoal.guest.experiment import Experiment
+from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import SET_UP, Result
 

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
+from shoal.node.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from tests.checks.markdown import PAGES, ROOT
 from tests.tools.samples import pictures, shell
 from tests.tools.samples.declarations import SampleError, Script, digest, samples

@@ -11,7 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from shoal.machine.cache import cache_folder
+from shoal.system.machine.cache import cache_folder
 from tests.checks.markdown import ROOT
 from tests.e2e import gallery_images
 from tests.tools.samples.declarations import SampleError, Script

@@ -8,8 +8,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from shoal.course.maelstrom.programs.choose import choose
 from shoal.course.submissions import STARTERS
-from shoal.maelstrom.programs.choose import choose
 from tests.tools.stock.shell import sh
 
 MARK = "digest of "
@@ -41,7 +41,7 @@ def _answer(language: str, folder: Path) -> Path:
 
 
 def _probe(language: str, folder: Path) -> Path:
-    program = Path("tests/shoal/maelstrom/programs/probes", FILES[language])
+    program = Path("tests/shoal/course/maelstrom/programs/probes", FILES[language])
     return _with_starter(language, program, folder / "probe")
 
 
@@ -53,7 +53,7 @@ def runs(language: str, folder: Path) -> Iterator[tuple[str, str]]:
             sh(f"shoal sim {scenario} --seed 3 --trace {folder}/trace")
             yield scenario, (folder / "trace").read_text()
         return
-    from tests.shoal.maelstrom.test_languages import observe  # slow to import
+    from tests.shoal.course.maelstrom.test_languages import observe  # slow to import
 
     probe = choose(str(_probe(language, folder)), [])
     bodies = [observe(probe, folder / seed, seed).body("drawn") for seed in "123"]

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from shoal.decoding import prepared
+from shoal.system.decoding import prepared
 from shoal.trial.evidence.inner_requests import ServedRequest, are_side_by_side
 from shoal.trial.evidence.timeline import TimedTest, Timeline
 

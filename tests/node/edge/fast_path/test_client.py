@@ -13,7 +13,7 @@ from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathP
 from shoal.node.datapath.counters import Counters
 from shoal.node.edge.fast_path import client
 from shoal.node.edge.fast_path.client import FastPathClient, FastPathConnection
-from shoal.node.edge.keeper import messages
+from shoal.node.keeper import messages
 from tests.support.waiting import TIMEOUT_S
 
 GREETING = {"number": 1, "lacking": "", "has_ways": False, "limit": "this kernel is old"}

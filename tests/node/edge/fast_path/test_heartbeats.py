@@ -39,7 +39,7 @@ def test_the_kernel_forwards_only_between_hosts_that_answer():
 import select, time
 from shoal.node.edge.fast_path.process import FastPathController
 from shoal.node.edge.fast_path.heartbeats import HeartbeatResponder
-from shoal.node.edge.keeper import messages
+from shoal.node.keeper import messages
 from shoal.node.edge.sockets.link_state import CarrierProbe
 
 run_ip_batch(["link add eth0 up type veth peer name cable", "link set cable up"])

@@ -15,8 +15,8 @@ import socket
 from shoal.node.edge.fast_path.pairs import Loss
 from shoal.node.edge.fast_path.rules import ForwardingRuleManager
 from shoal.node.edge.fast_path.ways import NatRewrite, FastPathEntry
-from shoal.node.edge.keeper.interfaces import run_ip_batch
-from shoal.node.edge.keeper.nftables import NftCommandRunner
+from shoal.node.keeper.interfaces import run_ip_batch
+from shoal.node.keeper.nftables import NftCommandRunner
 
 for name in ("client", "task"):
     run_ip_batch([f"link add {name} up type veth peer name {name}-peer", f"link set {name}-peer up"])

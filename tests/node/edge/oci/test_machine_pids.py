@@ -4,9 +4,9 @@ import os
 
 import pytest
 
-from shoal.linux import syscalls
-from shoal.linux.root_advice import IN_IMAGE
 from shoal.node.edge.oci.machine_pids import take_machine_pid
+from shoal.system.linux import syscalls
+from shoal.system.linux.root_advice import IN_IMAGE
 
 
 def test_a_pid_is_the_real_one_or_impossible(monkeypatch: pytest.MonkeyPatch) -> None:

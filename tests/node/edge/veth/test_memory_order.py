@@ -6,8 +6,8 @@ import struct
 
 import pytest
 
-from shoal.linux.memory_order import memory_barrier
 from shoal.node.edge.veth import packet_ring
+from shoal.system.linux.memory_order import memory_barrier
 
 FRAME_AT = 100
 

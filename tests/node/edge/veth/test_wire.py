@@ -15,8 +15,8 @@ from scapy.layers.l2 import Ether
 from scapy.packet import Packet
 
 from shoal.node.datapath.drops import DropReason
-from shoal.node.edge.keeper.offloads import unsupported_offload_prefixes
 from shoal.node.edge.veth.wire import VethFrameRelay
+from shoal.node.keeper.offloads import unsupported_offload_prefixes
 from shoal.node.wire.super_frame import cut
 from tests.support.veth import Container, Containers, outer_end
 from tests.support.waiting import TIMEOUT_S, until

@@ -2,10 +2,10 @@
 
 import pytest
 
-from shoal.advice.packages import LinuxDistribution, install_command
 from shoal.cluster.live.etcd_binary import install_instructions
-from shoal.linux.namespaces import why_user_namespaces_are_forbidden
-from shoal.node.edge.keeper.disk import requests
+from shoal.node.keeper.disk import requests
+from shoal.system.advice.packages import LinuxDistribution, install_command
+from shoal.system.linux.namespaces import why_user_namespaces_are_forbidden
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,7 @@ from shoal.course.submissions import read_student_work, write_files
 from shoal.course.teacher.autograder import write_autograder
 from shoal.judge.verdict import Verdict
 from shoal.node.model.output_events import Ended, Named, Started, Wrote
-from shoal.scenario.worlds.transcript import ContainerOutputCollector
+from shoal.testbed.transcript import ContainerOutputCollector
 
 SEVEN_LINES = """title: Store
 submission: {dockerfile: Dockerfile, tag: asg3img}

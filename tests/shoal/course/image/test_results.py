@@ -19,7 +19,7 @@ from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE, describe_error
 from shoal.course.image.teacher_command import _deaths_around
 from shoal.node.model.output_events import Ended, Named, Started
-from shoal.scenario.worlds.transcript import ContainerOutputCollector
+from shoal.testbed.transcript import ContainerOutputCollector
 
 pytestmark = pytest.mark.slow
 TESTS = """

@@ -7,8 +7,8 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
+from shoal.engines.simulator.play import play
 from shoal.scenario.incidents.incident import Incident, incident, names
-from shoal.simulator.play import play
 from tests.support.choice import for_releases, one_in
 
 

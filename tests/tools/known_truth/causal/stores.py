@@ -11,14 +11,14 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from shoal.judge.by_model.terms import FinalState
-from shoal.scenario.models.base import Request
-from shoal.scenario.models.causal import CausalModel
+from shoal.play.workload.moving import MovingClient, MovingClients
+from shoal.play.workload.operations import Client
+from shoal.play.workload.recording import WorkloadRecording
+from shoal.play.workload.verdict import judge_workload
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.moving import MovingClient, MovingClients
-from shoal.scenario.workload.operations import Client
-from shoal.scenario.workload.recording import WorkloadRecording
-from shoal.scenario.workload.verdict import judge_workload
+from shoal.scenario.workload_models.base import Request
+from shoal.scenario.workload_models.causal import CausalModel
 
 RIGHT = (
     "last writer wins",

@@ -8,17 +8,17 @@ from types import SimpleNamespace
 
 from shoal.judge.by_model.terms import FinalState
 from shoal.judge.verdict import Line, Verdict
-from shoal.scenario.checks.disk_context import append_disk_fault_remarks
-from shoal.scenario.checks.rules import LATE_S, check_output_against_rule
+from shoal.play.checks.disk_context import append_disk_fault_remarks
+from shoal.play.checks.rules import LATE_S, check_output_against_rule
+from shoal.play.workload.recording import WorkloadRecording
+from shoal.play.workload.verdict import judge_workload
 from shoal.scenario.results.acceptance import with_accepted_failures
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.rules import ScenarioRule
-from shoal.scenario.workload.recording import WorkloadRecording
-from shoal.scenario.workload.verdict import judge_workload
-from shoal.scenario.worlds.transcript import ContainerOutput
+from shoal.testbed.transcript import ContainerOutput
 from tests.tools.known_truth.histories.store import Call
 
 FRONT_ENDS = ("workload", "printed", "printed live")

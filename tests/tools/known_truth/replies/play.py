@@ -11,14 +11,14 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 from unittest import mock
 
+from shoal.databases.clients.client import ReadyClient
+from shoal.docker.deployment.stores import Login, WorkloadStore
 from shoal.judge import Outcome
-from shoal.scenario.docker.stores import Login, WorkloadStore
-from shoal.scenario.models.base import TRANSACTION, Request
-from shoal.scenario.ready.client import ReadyClient
+from shoal.play.workload.clients import WorkloadRunner
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.workload.clients import WorkloadRunner
+from shoal.scenario.workload_models.base import TRANSACTION, Request
 from tests.tools.known_truth.replies import binary_servers, sql_servers, text_servers
 from tests.tools.known_truth.replies.cases import WRONG_VALUES, Case
 from tests.tools.known_truth.replies.store import Connection, Store

@@ -1,0 +1,237 @@
+"""Tries each store of a project with its ready client, and finds its proxies and its data folders."""
+
+import json
+from collections.abc import Callable, Collection, Iterator, Sequence
+from pathlib import PurePosixPath
+from typing import Any
+
+from msgspec.structs import replace
+
+from shoal.databases.clients.preparation import prepare_store
+from shoal.databases.clients.programs import SERVER_PROGRAMS, data_places
+from shoal.databases.survey.servers import POLL_S, ServerFinder
+from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.stores import WorkloadStore
+from shoal.node.model.gaps import Gap
+from shoal.node.model.mount import KEPT
+from shoal.scenario.results.stores import DataPlace, join_names, peers_of_members
+from shoal.scenario.results.survey import FoundStore, Survey
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.system.machine import timeouts
+from shoal.testbed.interface import StepFailed, Testbed
+
+STORE_S = 60.0
+"""How long a store may take to accept a write, once its project has stopped changing."""
+PROXY_S = 25.0
+"""How long a proxy may take to find the primary."""
+ROUNDS_MAX = 3
+"""A cluster can grow while it is inspected. If it still does after these rounds, the last result counts."""
+FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electionTimeoutMillis": 0.001}
+"""The settings that say when a primary counts as dead, with their units in seconds."""
+SYSTEM_FOLDERS = ("/", "/etc", "/home", "/opt", "/run", "/usr", "/usr/local", "/var", "/var/lib")
+"""These hold too much else to become a data folder."""
+REST = "play the saved scenario to judge only the rest"
+_ADDED = 1
+
+
+async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> Survey:
+    """Return the stores that run in a deployed Compose project. Raises Unsupported."""
+    finder = ServerFinder(testbed, docker, say)
+    inspector = _StoreInspector(finder, testbed, docker)
+    found = await finder.wait_for_stores()
+    for _ in range(ROUNDS_MAX):
+        stores = [await inspector.inspect(store) for store in found]
+        if (later := await finder.look()) == found:
+            break
+        found = await finder.wait_for_stores() or later  # a cluster has grown meanwhile
+    stores = [await inspector.with_silent_servers(store) for store in stores]
+    stores = [await inspector.with_proxies(store, stores) for store in stores]
+    placed = {name for store in stores for name in (*store.members, *store.coordinators)}
+    others = tuple(name for name in finder.names if name not in placed)
+    running = {name for name in others if finder.containers[name].processes}
+    stores = [replace(store, peers=_peers_of(store, running, finder)) for store in stores]
+    gaps = [*inspector.gaps, *(gap for name in others for gap in _gaps_of_other(name, finder))]
+    never_restarted = {
+        docker.containers[name].service for name in sorted(placed) if await _is_never_restarted(name, docker)
+    }
+    return Survey(
+        stores=tuple(stores),
+        others=others,
+        never_restarted=tuple(sorted(never_restarted)),
+        gaps=tuple(dict.fromkeys(gaps)),
+    )
+
+
+async def _inspect_container(name: str, docker: DockerClient) -> dict[str, Any] | None:
+    answer = await docker.send_container_request(name, "GET", "/json")
+    return json.loads(answer.text) if ok(answer) else None
+
+
+async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
+    inspected = await _inspect_container(name, docker)
+    return inspected is not None and inspected["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
+
+
+def _peers_of(store: FoundStore, candidates: set[str], finder: ServerFinder) -> tuple[str, ...]:
+    return tuple(sorted(candidates & peers_of_members(store.members, finder.calls)))
+
+
+def _gaps_of_other(name: str, finder: ServerFinder) -> Iterator[Gap]:
+    """Yield a gap if a container looks like a server, but belongs to no store."""
+    answer, system = finder.servers.get(name), finder.expected.get(name)
+    if answer is None and system:
+        yield Gap("dropped", f"{name} runs {system}, which does not answer without TLS, or not at all", REST)
+    elif answer is not None and answer.part != "no store":
+        yield Gap("dropped", f"{name} answers as {answer.system}, but belongs to none of the stores", REST)
+
+
+class _StoreInspector:
+    def __init__(self, finder: ServerFinder, testbed: Testbed, docker: DockerClient) -> None:
+        self._finder, self._testbed, self._docker = finder, testbed, docker
+        self.gaps: list[Gap] = []
+
+    async def inspect(self, found: FoundStore) -> FoundStore:
+        """Write to a store, and add what its members have shown."""
+        if problem := await self._find_data_in_real_folder(found):
+            return replace(found, problem=problem)
+        spec = ScenarioTraffic(source=found.routers or found.members, system=found.system, model="set")
+        try:
+            store = await prepare_store(spec, self._testbed, self._docker, found.members, STORE_S)
+        except StepFailed as error:
+            return replace(found, problem=str(error))
+        data: dict[str, tuple[str, ...]] = {}
+        unknown = []
+        for name in found.members:
+            places = store.members[name].places if name in store.members else ()
+            folders = {await self._data_folder(place) for place in places if place.storage != "memory"}
+            service = self._docker.containers[name].service
+            if usable := folders - {*SYSTEM_FOLDERS}:
+                data[service] = tuple(sorted({*data.get(service, ()), *usable}))
+            elif folders or not places:
+                unknown.append(name)
+        if unknown:
+            what = f"no power failure of {join_names(unknown)} is tested, because no data folder was found"
+            self.gaps.append(Gap("dropped", what, "add its `data` to the saved scenario, and play that"))
+        storages = {place.storage for member in store.members.values() for place in member.places}
+        return replace(
+            found,
+            data=data,
+            has_unkept_data=bool(storages - {"volume"}),
+            failover_s=max(found.failover_s, _failover_s(store)),
+        )
+
+    async def with_silent_servers(self, store: FoundStore) -> FoundStore:
+        """Add the servers that have not come up. A search of the others would not test the cluster."""
+        finder, programs = self._finder, SERVER_PROGRAMS[store.system]
+        silent = []
+        for name in (name for name in finder.names if name not in finder.servers):
+            runs_server = name in finder.expected and SERVER_PROGRAMS[finder.expected[name]] == programs
+            if runs_server or await self._is_failed_server(name, store):
+                silent.append(name)
+        if not silent:
+            return store
+        problem = f"{store.system} does not answer in {join_names(silent)}: look at the logs"
+        return replace(
+            store, members=tuple(sorted((*store.members, *silent))), problem=store.problem or problem
+        )
+
+    async def _is_failed_server(self, name: str, store: FoundStore) -> bool:
+        """Return whether a container has exited with an error, and looks like a server of a store."""
+        inspected = await _inspect_container(name, self._docker)
+        if not inspected or not inspected["State"]["ExitCode"]:
+            return False
+        words = " ".join([inspected["Path"], *(inspected["Args"] or ())]).replace("/", " ").split()
+        members = [await _inspect_container(member, self._docker) for member in store.members]
+        has_same_program = any(
+            member and (member["Image"], member["Path"]) == (inspected["Image"], inspected["Path"])
+            for member in members
+        )
+        return has_same_program or not set(words).isdisjoint(SERVER_PROGRAMS[store.system])
+
+    async def _find_data_in_real_folder(self, store: FoundStore) -> str:
+        """Say which member works in a folder of the user, which got no private copy; "" if none does."""
+        if self._testbed.has_virtual_time:  # the guest kernel gets copies of all mounts
+            return ""
+        for name in store.members:
+            if not (inspected := await _inspect_container(name, self._docker)):
+                continue
+            binds = {
+                mount["Destination"]
+                for mount in inspected["Mounts"]
+                if mount["Type"] == "bind" and f"/{KEPT}/" not in mount["Source"]
+            }
+            for place in data_places(store.system, name, self._finder.containers[name], inspected, ()):
+                if place.mount_point in binds:
+                    return (
+                        f"{name} keeps its data in your own folder, so Shoal writes nothing to it. Give the "
+                        f"service the label `shoal.data: {place.mount_point}`, to test a private copy"
+                    )
+        return ""
+
+    async def with_proxies(self, found: FoundStore, stores: Sequence[FoundStore]) -> FoundStore:
+        """Add the containers through which a write reaches a store."""
+        placed = {name for store in stores for name in (*store.members, *store.coordinators)}
+        for name in [] if found.problem else [name for name in self._finder.names if name not in placed]:
+            if not await self._may_be_proxy(name, found):
+                continue
+            spec = ScenarioTraffic(source=(name,), to=name, system=found.system, model="set")
+            try:
+                store = await prepare_store(spec, self._testbed, self._docker, found.members, PROXY_S)
+            except StepFailed as error:
+                self.gaps.append(Gap("dropped", f"no client writes through {name}, because {error}", REST))
+                found = replace(found, coordinators=(*found.coordinators, name))
+                continue
+            if store.members:
+                proxies = found.proxies | {name: store.ports[name]}
+                found = replace(found, coordinators=(*found.coordinators, name), proxies=proxies)
+        return found
+
+    async def _may_be_proxy(self, name: str, store: FoundStore) -> bool:
+        """Return whether a container speaks a store's protocol. A proxy does so only once it has a server."""
+        finder = self._finder
+        if answer := finder.servers.get(name):
+            return answer.part == "proxy" and answer.system == store.system
+        # A proxy may first have to learn the members from the coordinators.
+        parts = {*store.members, *store.coordinators}
+        calls_store = any(caller == name and callee in parts for caller, callee in finder.calls)
+        deadline = timeouts.Deadline(PROXY_S)
+        while finder.containers[name].ports and not finder.systems_run_by(name):
+            if await finder.speaks(name, store.system):
+                return True
+            if deadline.is_over() or not calls_store:
+                break
+            await self._testbed.sleep_until(self._testbed.now() + POLL_S)
+        return False
+
+    async def _data_folder(self, place: DataPlace) -> str:
+        if place.storage != "container":
+            return place.mount_point
+        answer = await self._docker.send_container_request(place.container, "GET", "/changes")
+        changes = json.loads(answer.text) or () if ok(answer) else ()
+        return folder_for_volume(
+            place.folder, {change["Path"] for change in changes if change["Kind"] == _ADDED}
+        )
+
+
+def folder_for_volume(folder: str, added: Collection[str]) -> str:
+    """Return where a volume can hold a data folder. ``added`` are the paths that the image does not have.
+
+    That is the nearest folder of the image, whose owner the volume takes over. A volume at a new path would
+    belong to root, and its server could neither create nor remove it.
+    """
+    path = PurePosixPath(folder)
+    while str(path) in added and str(path.parent) not in SYSTEM_FOLDERS:
+        path = path.parent
+    return str(path)
+
+
+def _failover_s(store: WorkloadStore) -> float:
+    times_s = [
+        int(value) * FAILOVER_SETTINGS[name]
+        for member in store.members.values()
+        for name, value in member.settings.items()
+        if name in FAILOVER_SETTINGS
+        and value.isdecimal()
+        and (store.shards or name != "cluster-node-timeout")
+    ]
+    return max(times_s, default=0.0)

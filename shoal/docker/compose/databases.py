@@ -1,0 +1,105 @@
+"""Recognizes databases, brokers and their clients by the names of images, programs and ports."""
+
+import posixpath
+import re
+
+from shoal.docker.compose.deploy import Service
+from shoal.node.model.access import is_path_in_folders
+from shoal.scenario.schema.systems import SYSTEMS
+
+IMAGES = frozenset((
+    "activemq", "activemq-artemis", "activemq-classic", "arangodb", "cassandra", "clickhouse",
+    "clickhouse-server", "cockroach", "consul", "couchbase", "couchdb", "cp-kafka", "cp-zookeeper",
+    "dragonfly", "dynamodb-local", "eclipse-mosquitto", "elasticsearch", "emqx", "etcd", "influxdb", "kafka",
+    "keydb", "mariadb", "meilisearch", "minio", "mongo", "mongodb", "mysql", "nats", "neo4j", "opensearch",
+    "percona", "pgvector", "postgis", "postgres", "postgresql", "prometheus", "pulsar", "qdrant", "rabbitmq",
+    "redis", "redpanda", "rethinkdb", "scylla", "solr", "surrealdb", "timescaledb", "typesense", "valkey",
+    "weaviate", "zookeeper",
+))  # fmt: skip
+"""The last part of an image's name, in any registry."""
+PORTS = {
+    1433: "SQL Server", 1521: "Oracle", 1883: "MQTT", 2181: "ZooKeeper", 2379: "etcd", 3306: "MySQL",
+    4222: "NATS", 5432: "PostgreSQL", 5672: "AMQP", 5984: "CouchDB", 6379: "Redis", 6650: "Pulsar",
+    7687: "Neo4j", 9042: "Cassandra", 9092: "Kafka", 9200: "Elasticsearch", 26257: "CockroachDB",
+    27017: "MongoDB", 61616: "ActiveMQ",
+}  # fmt: skip
+DATA_FOLDERS = (
+    *(f"{parent}/{name}" for parent in ("/var/lib", "/bitnami") for name in sorted(IMAGES)),
+    "/data/db",
+    "/mosquitto/data",
+    "/var/opt/mssql",
+)
+
+SHELL_WORDS = frozenset((":", "-c", "bash", "cat", "date", "done", "echo", "fi", "gzip", "set", "sh", "true"))
+"""The parts of a command line that start neither a server nor a client."""
+WAITING_PROGRAMS = frozenset(("sleep", "tail"))
+
+_COMMAND = re.compile(
+    r"(?:^|[;&|\n])\s*(?:(?:exec|do|then|until|while|(?:gosu|su-exec)\s+\S+|\S*entrypoint\S*)\s+)*([^\s;&|]+)"
+)
+"""Matches the program of each command in a line of shell."""
+
+
+def system_of(service: Service) -> str:
+    """Return the name of the ready client for the server that a service runs, or ""."""
+    programs = programs_of(service)
+    if "redis-sentinel" in programs or "--sentinel" in " ".join(service.get("command") or ()):
+        return ""
+    by_image = [name for name, system in SYSTEMS.items() if image_name(service) in system.images]
+    if by_image and not _runs_only_clients(service) and not _is_job(service, SYSTEMS[by_image[0]].programs):
+        return by_image[0]
+    return next((name for name, system in SYSTEMS.items() if not programs.isdisjoint(system.programs)), "")
+
+
+def _is_job(service: Service, servers: tuple[str, ...]) -> bool:
+    """Return whether a service runs a script of its own in a server's image, with no sign of that server."""
+    program = posixpath.basename((service.get("entrypoint") or service.get("command") or [""])[0])
+    is_script = service.get("entrypoint") or program in SHELL_WORDS or program.endswith(".sh")
+    starts_server = program == "docker-entrypoint.sh" or not programs_of(service).isdisjoint(servers)
+    serves = service.get("ports") or service.get("expose") or _has_data_mount(service)
+    return bool(is_script and not (starts_server or serves))
+
+
+def image_name(service: Service) -> str:
+    """Return the last part of the name of a service's image, without its version."""
+    return str(posixpath.basename(service.get("image", "")).partition("@")[0].partition(":")[0])
+
+
+def _has_data_mount(service: Service) -> bool:
+    return any(is_path_in_folders(mount["target"], *DATA_FOLDERS) for mount in service.get("volumes", ()))
+
+
+def only_waits(service: Service) -> bool:
+    """Return whether a service's own command does nothing but wait, as `sleep infinity` does."""
+    programs = programs_of(service) - SHELL_WORDS
+    return bool(programs) and programs <= WAITING_PROGRAMS
+
+
+def declares_server_port(service: Service) -> bool:
+    """Return whether a service exposes or publishes the usual port of a server."""
+    ports = [*service.get("expose", ()), *(port["target"] for port in service.get("ports", ()))]
+    return any(map(_is_server_port, ports))
+
+
+def _is_server_port(port: str | int) -> bool:
+    number = str(port).partition("/")[0]
+    return number.isdecimal() and int(number) in PORTS
+
+
+def _runs_only_clients(service: Service) -> bool:
+    programs = programs_of(service) - SHELL_WORDS
+    are_clients = bool(programs) and all(map(is_client_program, programs - WAITING_PROGRAMS))
+    return are_clients and not declares_server_port(service)
+
+
+def is_client_program(program: str) -> bool:
+    """Return whether a program is a server's client, such as psql or mongodump."""
+    clients = ("mariadb", "mongo", "mongosh", "mysql", "mysqladmin", "pg_isready", "pg_prove", "psql")
+    return program in clients or program.endswith(("-cli", "dump", "dumpall", "restore"))
+
+
+def programs_of(service: Service) -> set[str]:
+    """Return the names of the programs in a service's entrypoint and command, also in `sh -c LINE`."""
+    parts = [service.get("entrypoint") or [], service.get("command") or []]
+    lines = [*map(" ".join, parts), *(word for part in parts for word in part if " " in word)]
+    return {posixpath.basename(program) for line in lines for program in _COMMAND.findall(line)}

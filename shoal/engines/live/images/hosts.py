@@ -1,0 +1,103 @@
+"""Finds, loads and pulls images on one emulated host."""
+
+import io
+import json
+import shutil
+import tarfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import IO
+from urllib.parse import quote
+
+from shoal.cluster.engine_client import EngineApiError, EngineClient, environment_without_own_engine
+from shoal.docker.deployment.commands import last_line
+from shoal.engines.live.compose_files import run_command
+from shoal.engines.live.images.local_engines import TRANSFER_S
+from shoal.node.model.image import parse_image_document
+from shoal.node.model.reference import parse_image_reference
+from shoal.node.runtime import catalogue
+from shoal.testbed.engine_api import response_body_or_raise
+
+
+class ImageTransferFailed(Exception):
+    """A host could not load or pull an image. The message is the host's error."""
+
+
+def docker_environment_for_socket(socket: Path) -> dict[str, str]:
+    """Return the environment in which the docker command uses the host at ``socket``."""
+    own = environment_without_own_engine()
+    # With the user's COMPOSE_COMPATIBILITY, Compose would give containers other names than Shoal looks for.
+    return {
+        **own,
+        "DOCKER_HOST": f"unix://{socket}",
+        "DOCKER_BUILDKIT": "0",
+        "COMPOSE_COMPATIBILITY": "false",
+    }
+
+
+class HostImages:
+    """The images of the host at ``socket``. Methods raise EngineApiError and ImageTransferFailed."""
+
+    def __init__(self, socket: Path) -> None:
+        self._socket = socket
+        self.engine = EngineClient(socket, TRANSFER_S)
+
+    def architecture(self) -> str | None:
+        """Return the architecture of the images that the host can run; None if it runs only stubs."""
+        info = self.engine.request_json("GET", "/info")
+        return None if set(info["Runtimes"]) == {"simulated"} else str(info["Architecture"])
+
+    def find_id(self, name: str) -> str | None:
+        """Return the id of an image; None if the host lacks it."""
+        status, body = self.engine.request("GET", f"/images/{quote(name)}/json")
+        return None if status == 404 else str(json.loads(response_body_or_raise(status, body))["Id"])
+
+    def load(self, archive: IO[bytes]) -> None:
+        """Do what `docker load` does."""
+        archive.seek(0)
+        self._transfer("/images/load?quiet=1", archive)
+
+    def register(self, document: bytes, tags: Sequence[str]) -> None:
+        """Add an image by its configuration alone. That fails unless its layers are in the host's store."""
+        layers = parse_image_document(document).rootfs.diff_ids
+        manifest = json.dumps([{"Config": "config", "RepoTags": tags, "Layers": layers}]).encode()
+        with tarfile.open(fileobj=(saved := io.BytesIO()), mode="w") as archive:
+            for name, data in (("config", document), ("manifest.json", manifest)):
+                (member := tarfile.TarInfo(name)).size = len(data)
+                archive.addfile(member, io.BytesIO(data))
+        self.load(saved)
+
+    def pull(self, name: str, platform: str = "") -> None:
+        """Pull an image, with the user's registry logins if the docker command is installed."""
+        was_known = self.find_id(name) is not None
+        if shutil.which("docker"):
+            options = [f"--platform={platform}"] if platform else []
+            environment = docker_environment_for_socket(self._socket)
+            done = run_command("docker", "pull", *options, "--", name, env=environment)
+            if done.returncode:
+                raise ImageTransferFailed(last_line(done.stderr).removeprefix("Error response from daemon: "))
+            lines = done.stdout.splitlines()
+        else:
+            image = quote(str(parse_image_reference(name)))
+            lines = self._transfer(f"/images/create?fromImage={image}&platform={quote(platform)}")
+        if self.find_id(name) in catalogue.built_in_image_records():
+            # The registry has failed, and a stand-in is not the user's system.
+            reason = next((line for line in lines if "is not pulled" in line), "its registry has failed")
+            if was_known:  # the pull has not added this name
+                raise ImageTransferFailed(reason)
+            self.engine.request_json("DELETE", f"/images/{quote(name)}")
+            raise ImageTransferFailed(
+                f"{reason}. To choose built-in images, set SHOAL_NODE_INTERNET=false and no registry_mirror"
+            )
+
+    def _transfer(self, path: str, body: IO[bytes] | None = None) -> list[str]:
+        """Send a request that answers with a stream of progress, and return the lines of that."""
+        try:
+            self.engine.stream_request("POST", path, answer := io.BytesIO(), body)
+        except EngineApiError as error:
+            raise ImageTransferFailed(str(error)) from None
+        messages = [json.loads(line) for line in answer.getvalue().splitlines()]
+        for message in messages:
+            if "error" in message:
+                raise ImageTransferFailed(message["error"])
+        return [message.get("status", "") for message in messages]

@@ -1,0 +1,188 @@
+"""Sends Engine API requests to simulated nodes, which may be frozen or killed during a request."""
+
+import asyncio
+import traceback
+from collections.abc import Callable, Coroutine
+from contextlib import closing, suppress
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from shoal.engines.simulator.task_owner import NO_NODE
+from shoal.engines.simulator.world import World
+from shoal.node.api.frames import demultiplex_text
+from shoal.node.api.http import HijackResponse, Request, Response
+from shoal.node.errors import NodeError
+from shoal.testbed import engine_api
+from shoal.testbed.channel import ExecStreams
+from shoal.testbed.interface import Outcome
+
+TIMEOUT_S = 60.0
+"""The default timeout of a request."""
+HIJACKED = 101
+
+
+class SimulatedDockerClient:
+    """Sends Engine API requests. A request fails if its node dies or the timeout expires."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._waiting: dict[str, dict[asyncio.Task[Any], None]] = {}
+
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+        async def send_request() -> Outcome:
+            status, data = await self._send_api_request(node, method, path, body, reads_streams=False)
+            return Outcome(
+                status, demultiplex_text(data) if status == HIJACKED else data.decode(errors="replace")
+            )
+
+        return await self._run_on_node(node, send_request())
+
+    async def exec_in_container(
+        self,
+        node: str,
+        container: str,
+        command: tuple[str, ...],
+        timeout_s: float = TIMEOUT_S,
+        received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
+    ) -> Outcome:
+        send = partial(self._send_api_request, node, received=received)
+        executing = engine_api.execute(send, container, command, environment)
+        return await self._run_on_node(node, executing, timeout_s)
+
+    async def start_interactive_exec(
+        self, node: str, container: str, command: tuple[str, ...]
+    ) -> ExecStreams:
+        """Start a command as `docker exec -i` does. Raises EngineApiError."""
+        identity = engine_api.parse_exec_id(
+            await self.request(node, *engine_api.interactive_exec_request(container, command)), container
+        )
+        if (agent := self._world.hosts[node].agent) is None:
+            raise engine_api.CommandNotStarted(f"{node} went down")
+
+        async def run_exec_session() -> None:
+            request = Request.from_request_target(
+                "POST", f"/exec/{identity}/start?systemerr=1", {"content-type": "application/json"}, b"{}"
+            )
+            if isinstance(answer := await agent.app.handle_request(request), HijackResponse):
+                with closing(answer), suppress(NodeError):  # the program has closed its stdin
+                    await answer.talk(connection)
+
+        def on_session_end(_: object) -> None:
+            mine.pop(task, None)
+            connection.channel.mark_ended()
+            if not task.cancelled() and (error := task.exception()) is not None:
+                self._report_node_exception(node, error)
+
+        task, mine = (
+            self._world.start_task_on_node(node, run_exec_session()),
+            self._waiting.setdefault(node, {}),
+        )
+        connection, mine[task] = _InteractiveConnection(task.cancel), None
+        task.add_done_callback(on_session_end, context=NO_NODE.context)
+        return connection.channel
+
+    async def tail_container_logs(self, node: str, container: str, lines: int) -> Outcome:
+        """Fetch a container's last log lines, as `docker logs --timestamps --tail LINES` prints them.
+
+        They are returned as the result of a command, whose exit code is 0 on success.
+        """
+        send = partial(self._send_api_request, node)
+        return await self._run_on_node(node, engine_api.logs(send, container, timestamps=1, tail=lines))
+
+    async def _send_api_request(
+        self,
+        node: str,
+        method: str,
+        path: str,
+        body: object,
+        *,
+        reads_streams: bool = True,
+        received: bytearray | None = None,
+    ) -> tuple[int, bytes]:
+        content = b"" if body is None else msgspec.json.encode(body)
+        headers = {"content-type": "application/json"} if content else {}
+        agent = self._world.hosts[node].agent
+        if agent is None:
+            raise engine_api.EngineApiError(f"{node} went down")  # between two requests of one command
+        answer = await agent.app.handle_request(Request.from_request_target(method, path, headers, content))
+        if isinstance(answer, Response):
+            return answer.status, answer.body
+        with closing(answer):
+            if isinstance(answer, HijackResponse):
+                await answer.talk(listener := _ReceiveOnlyConnection(received))
+                return HIJACKED, bytes(listener.received)
+            return 200, b"".join([piece async for piece in answer.pieces] if reads_streams else ())
+
+    async def _run_on_node(
+        self, node: str, work: Coroutine[Any, Any, Outcome], timeout_s: float = TIMEOUT_S
+    ) -> Outcome:
+        """Run the API request handler ``work`` in a task of a simulated node, and return its outcome.
+
+        The outcome's status code is -1 if the node is down, is killed during the request, or does not answer
+        within ``timeout_s``.
+        """
+        agent = self._world.hosts[node].agent
+        if agent is None or not agent.answers:
+            work.close()
+            return Outcome(-1, f"{node} is down", is_unsent=True)
+        task = self._world.start_task_on_node(node, work)
+        mine = self._waiting.setdefault(node, {})
+        mine[task] = None
+        try:
+            await asyncio.wait([task], timeout=timeout_s)
+        finally:
+            mine.pop(task, None)
+            if not task.done():
+                task.cancel()
+        if task.cancelled():
+            return Outcome(-1, f"{node} went down")
+        if not task.done():
+            return Outcome(-1, f"{node} does not answer")
+        if isinstance(error := task.exception(), engine_api.EngineApiError):
+            return Outcome(-1, str(error), is_unsent=isinstance(error, engine_api.CommandNotStarted))
+        return task.result() if error is None else self._report_node_exception(node, error)
+
+    def _report_node_exception(self, node: str, error: BaseException) -> Outcome:
+        """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""
+        where = "".join(traceback.format_exception(error)[-3:])
+        self._world.log.emit(node, "node.bug", {"task": "request", "error": repr(error), "where": where})
+        return Outcome(500, msgspec.json.encode({"message": f"a bug in the host: {error!r}"}).decode())
+
+    def cancel_requests_to(self, node: str) -> None:
+        """Cancel all pending requests to a node that went down."""
+        for task in list(self._waiting.pop(node, {})):
+            task.cancel()
+
+
+class _ReceiveOnlyConnection:
+    """The raw stream of a Docker exec or attach, for a client that only collects the node's output."""
+
+    def __init__(self, received: bytearray | None) -> None:
+        self.received = bytearray() if received is None else received
+
+    async def read(self) -> bytes:
+        return b""
+
+    async def write(self, data: bytes) -> None:
+        self.received += data
+
+    async def wait_for_disconnect(self) -> None:
+        """Wait forever: this client never closes the connection."""
+        await asyncio.get_running_loop().create_future()
+
+
+class _InteractiveConnection(_ReceiveOnlyConnection):
+    """The raw stream of a `docker exec -i` session. The client writes and reads through ``channel``."""
+
+    def __init__(self, hang_up: Callable[[], object]) -> None:
+        self._sent: asyncio.Queue[bytes] = asyncio.Queue()
+        self.channel = ExecStreams(self._sent.put_nowait, hang_up)
+
+    async def read(self) -> bytes:
+        return await self._sent.get()
+
+    async def write(self, data: bytes) -> None:
+        self.channel.demultiplex_output(data)

@@ -1,0 +1,66 @@
+"""Plays a scenario with many seeds."""
+
+import os
+from collections.abc import Callable, Generator, Iterable, Mapping
+from concurrent.futures import Executor
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from shoal.engines.search.detours import play_past_accepted_failures
+from shoal.engines.search.pools.process_pool import play_seeds, play_seeds_on_dask
+from shoal.engines.search.pools.seed_progress import SeedProgressBoard
+from shoal.engines.simulator.play import play_showing_progress
+from shoal.engines.simulator.project_files import digests_of_folder, find_outdated_file
+from shoal.scenario.files.load import parse
+from shoal.scenario.files.write import scenario_to_yaml
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.declared import all_programs
+from shoal.scenario.schema.model import Scenario
+from shoal.testbed.interface import Unsupported
+
+
+def explore(
+    scenario: Scenario,
+    seeds: Iterable[int],
+    processes: int = 0,
+    machines: Executor | None = None,
+    board: SeedProgressBoard | None = None,
+    on_wait: Callable[[int], None] | None = None,
+) -> Generator[Result]:
+    """Play the scenario with each seed in parallel, and yield the results in seed order.
+
+    To keep the results small, the fields ``story`` and ``samples`` are left empty for runs that passed.
+    """
+    text = scenario_to_yaml(scenario)
+    if machines:
+        folders = dict.fromkeys(program.files for _, program in all_programs(scenario) if program.files)
+        digests = {folder: digests_of_folder(folder) for folder in folders}
+        yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, text, digests), seeds)
+    else:
+        yield from play_seeds(partial(_play_seed, text, board), seeds, processes, on_wait)
+
+
+def _play_seed_on_dask_worker(text: str, digests: Mapping[str, Mapping[str, str]], seed: int) -> Result:
+    """Play one seed on a Dask worker. Raises Unsupported unless its machine has the user's own project."""
+    worker = f"the worker on {os.uname().nodename}"
+    for folder, wanted in digests.items():
+        if not Path(folder).is_dir():
+            raise Unsupported(f"{worker} has no folder {folder}: copy yours there")
+        if file := find_outdated_file(folder, wanted):
+            raise Unsupported(f"{worker} has another version of {file}: copy your folder there")
+    return _play_seed(text, None, seed)
+
+
+def _play_seed(text: str, board: SeedProgressBoard | None, seed: int) -> Result:
+    """Play one seed in a child process."""
+
+    def on_progress(at: float, operations: int) -> None:
+        if board is not None:
+            board.record(seed, at, operations)
+
+    result = play_past_accepted_failures(
+        lambda scenario: play_showing_progress(scenario, seed, on_progress).result, parse(text)
+    )
+    return msgspec.structs.replace(result, story=(), samples=()) if result.passed else result

@@ -1,0 +1,34 @@
+"""Defines the record of a workload's operations, which is the only input of the workload's verdict."""
+
+from dataclasses import dataclass, field
+
+from shoal.judge.by_model.terms import FinalState
+from shoal.judge.verdict import Verdict
+from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload_models.base import WorkloadModel
+
+
+@dataclass(slots=True)
+class WorkloadRecording:
+    """The operations of a workload, and the circumstances that its verdict depends on."""
+
+    spec: ScenarioTraffic
+    model: WorkloadModel
+    name: str
+    began: float
+    ended: float
+    operations: list[OperationResult] = field(default_factory=list)
+    ending: FinalState | None = None
+    """None if the run ended before the final reads did."""
+    stopped: str = ""
+    """Why the clients stopped early, or never started."""
+    cannot_be_judged: bool = False
+    """Whether the history is unreliable: data of an earlier run may be left, or a client printed junk."""
+    recovery: Verdict = field(default_factory=Verdict)
+    """The verdict on the key `recovery`. Its reasons do not yet begin with the workload's name."""
+    notes: dict[str, None] = field(default_factory=dict)
+    checkups: list[OperationResult] = field(default_factory=list)
+    """The reads after each recovery. They date a loss, and do not affect the verdict."""
+    unwritten_values: list[UnwrittenValue] = field(default_factory=list)
+    """From all replies to ready clients, also to checkups and to final reads that were repeated."""

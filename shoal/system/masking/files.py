@@ -1,0 +1,65 @@
+"""Masks the known secrets in the content of a file, also inside ZIP and gzip archives."""
+
+import gzip
+import io
+import lzma
+import zipfile
+import zlib
+from contextlib import suppress
+
+from shoal.system.masking.known import known_secrets
+
+UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
+"""The limits for all archives in one file."""
+_ZIP, _GZIP = b"PK\3\4", b"\x1f\x8b\x08"
+_OTHER_ARCHIVES = (b"BZh91AY", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf\x27\x1c")
+"""How the files of bzip2, xz, Zstandard and 7-Zip begin."""
+_DAMAGE = (zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, OSError, RuntimeError, ValueError)
+
+
+class CannotMask(Exception):
+    """A file is an archive that cannot be searched. The message says why."""
+
+
+def mask_file(content: bytes) -> bytes:
+    """Return a file's content without secrets. A binary file keeps its length. Raises CannotMask."""
+    try:
+        return _Masker().mask(content, 0)
+    except _DAMAGE as error:
+        raise CannotMask(f"it is an archive that cannot be read ({error})") from None
+
+
+class _Masker:
+    def __init__(self) -> None:
+        self._bytes_left = UNPACKED_BYTES_MAX
+
+    def mask(self, content: bytes, depth: int) -> bytes:
+        if content.startswith(_OTHER_ARCHIVES):
+            raise CannotMask("it is an archive other than ZIP or gzip")
+        if depth > DEPTH_MAX:
+            raise CannotMask(f"it has more than {DEPTH_MAX} archives inside each other")
+        if content.startswith(_ZIP):
+            return self._mask_zip(content, depth)
+        if content.startswith(_GZIP):
+            with gzip.GzipFile(fileobj=io.BytesIO(content)) as file:
+                return gzip.compress(self.mask(self._counted(file.read(self._bytes_left + 1)), depth + 1))
+        if b"\0" not in content:
+            with suppress(UnicodeError):
+                return known_secrets.mask_text(content.decode()).encode()
+        return known_secrets.mask_bytes(content)
+
+    def _mask_zip(self, content: bytes, depth: int) -> bytes:
+        packed = io.BytesIO()
+        with zipfile.ZipFile(io.BytesIO(content)) as source, zipfile.ZipFile(packed, "w") as target:
+            for entry in source.infolist():
+                with source.open(entry) as file:
+                    masked = self.mask(self._counted(file.read(self._bytes_left + 1)), depth + 1)
+                entry.filename = known_secrets.mask_text(entry.filename)
+                target.writestr(entry, masked)
+        return packed.getvalue()
+
+    def _counted(self, unpacked: bytes) -> bytes:
+        self._bytes_left -= len(unpacked)
+        if self._bytes_left < 0:
+            raise CannotMask(f"it unpacks to more than {UNPACKED_BYTES_MAX >> 20} MiB")
+        return unpacked
