@@ -17,7 +17,7 @@ from client import REFUSED, inheritance
 
 from shoal.system.linux.syscalls import pidfd_open  # conda-forge's Python lacks os.pidfd_open
 
-PACKAGES = "cli cli.commands course course.teacher engines maelstrom report search web"
+PACKAGES = "cli cli.commands course course.maelstrom course.teacher engines engines.search report web"
 """Their modules import nearly all that a command needs."""
 
 

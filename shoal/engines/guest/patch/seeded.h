@@ -3,7 +3,7 @@
  * Makes user-mode Linux with time-travel=inf-cpu a function of a seed.
  *
  * The linker sends each call of a function F to __wrap_F (ld --wrap), so it needs no change in the kernel's files.
- * The structures are those of ../machine.py, ../inside/device.py and node/keeper/clocks.py.
+ * The structures are those of ../machine.py, ../inside/device.py and node/edge/keeper/clocks.py.
  */
 #include <linux/capability.h>
 #include <linux/fs.h>
