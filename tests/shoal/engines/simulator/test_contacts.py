@@ -180,8 +180,8 @@ def test_shared_namespaces_and_written_volumes_count_both_ways(hosts: Swarm) -> 
     "limit",
     [
         "node.chaos.contact_tap.CALLS_MAX",
-        "scenario.worlds.contacts.FACTS_MAX",
-        "scenario.worlds.contacts.CONTACTS_MAX",
+        "testbed.contacts.FACTS_MAX",
+        "testbed.contacts.CONTACTS_MAX",
     ],
 )
 def test_a_full_table_is_a_gap(hosts: Swarm, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
