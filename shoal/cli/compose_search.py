@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import scenario_report
 from shoal.cli.terminal import print_stderr_line, set_status_line
-from shoal.databases.survey.derivation import derive_scenario, describe_survey
 from shoal.engines.live.compose.runner import project_env_var_assignments, read_model
 from shoal.node.keeper.disk.requests import DEVICE as FUSE_DEVICE
 from shoal.node.model.gaps import Gap
+from shoal.play.survey.derivation import derive_scenario, describe_survey
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE

@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from shoal.databases.clients.preparation import prepare_stores
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.set_up import StartProject, run_setup_commands, set_up
 from shoal.play.checks.convergence import SwarmRecoveryCheck
+from shoal.play.ready_clients.preparation import prepare_stores
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.values import Seconds

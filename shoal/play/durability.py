@@ -2,12 +2,12 @@
 
 from collections.abc import Callable, Sequence
 
+from shoal.databases.catalog import HTTP
 from shoal.docker.deployment.client import DockerClient
 from shoal.node.model.gaps import Gap
 from shoal.play.faults.spared_files import SparedFiles
 from shoal.play.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.schema import model
-from shoal.scenario.schema.systems import HTTP
 from shoal.scenario.validation.durability import checks_data
 from shoal.testbed.interface import Testbed
 

@@ -2,9 +2,9 @@
 
 from msgspec.structs import replace
 
-from shoal.databases.survey.inspection import survey_deployment
 from shoal.play.deployment import DeploymentResult
 from shoal.play.run import Run
+from shoal.play.survey.inspection import survey_deployment
 from shoal.scenario.results.output_excerpt import last_lines_of_each
 from shoal.scenario.results.result import SET_UP, Result
 

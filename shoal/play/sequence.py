@@ -4,8 +4,6 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.databases.clients.http_preparation import StoreNotReady
-from shoal.databases.clients.preparation import prepare_stores
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import COMMAND_S
 from shoal.docker.deployment.set_up import run_setup_commands, set_up
@@ -13,6 +11,8 @@ from shoal.judge.verdict import Verdict
 from shoal.play.background import is_background_step
 from shoal.play.checks.expectations import FailedProbe
 from shoal.play.checks.idle_faults import check_faults_had_effect
+from shoal.play.ready_clients.http_preparation import StoreNotReady
+from shoal.play.ready_clients.preparation import prepare_stores
 from shoal.play.run import Run
 from shoal.scenario.results.result import SET_UP
 from shoal.scenario.schema import model

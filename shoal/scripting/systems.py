@@ -4,13 +4,13 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from shoal.databases.clients.preparation import prepare_stores
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.replicas import expand_replica_names, replicas_of
 from shoal.docker.deployment.set_up import set_up
 from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner, read_model
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
+from shoal.play.ready_clients.preparation import prepare_stores
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits

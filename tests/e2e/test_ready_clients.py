@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.scenario.schema.systems import HTTP, SYSTEMS
+from shoal.databases.catalog import HTTP, SYSTEMS
 from tests.support.warm_command import warm_shoal
 from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 

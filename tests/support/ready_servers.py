@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.docker.deployment.stores import Login
+from shoal.databases.credentials import Login
 from tests.support.addresses import free_port, some_address
 from tests.support.session import need_command
 from tests.support.waiting import wait_until

@@ -4,16 +4,16 @@ import json
 from http import HTTPStatus
 from typing import Any
 
-from shoal.databases.clients.session import (
+from shoal.databases.drivers.http_api import HttpSession
+from shoal.databases.session import (
     OTHER_VALUE,
     MemberState,
     NoEffect,
     Unconfirmed,
     Value,
+    Write,
     decode_base64,
 )
-from shoal.databases.drivers.http_api import HttpSession
-from shoal.scenario.workload_models.base import Request
 
 
 class ConsulSession(HttpSession):
@@ -39,7 +39,7 @@ class ConsulSession(HttpSession):
             return tuple(self.parse_number(name.removeprefix(f"{store}/")) for name in names)
         return self._get_register(f"{store}/{key}")[0]
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         name = f"{store}/{request.argument if request.function == 'add' else key}"
         if request.function == "cas":
             old, new = request.argument

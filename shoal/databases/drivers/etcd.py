@@ -5,16 +5,16 @@ from base64 import b64encode
 from http import HTTPStatus
 from typing import Any
 
-from shoal.databases.clients.session import (
+from shoal.databases.drivers.http_api import HttpSession
+from shoal.databases.session import (
     OTHER_VALUE,
     AccessDenied,
     NoEffect,
     Unconfirmed,
     Value,
+    Write,
     decode_base64,
 )
-from shoal.databases.drivers.http_api import HttpSession
-from shoal.scenario.workload_models.base import Request
 
 FAILED_PRECONDITION = 9
 """The gRPC status of a login while authentication is off."""
@@ -58,7 +58,7 @@ class EtcdSession(HttpSession):
             return tuple(map(self.parse_number, stored))
         return self.parse_register(stored)
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         name = _encoded(f"{store}/{request.argument if request.function == 'add' else key}")
         if request.function != "cas":
             self._call("kv/put", {"key": name, "value": _encoded(request.argument)})

@@ -4,7 +4,7 @@ import http.client
 import json
 from http import HTTPStatus
 
-from shoal.databases.clients.session import AccessDenied, Session
+from shoal.databases.session import AccessDenied, Session
 
 
 class HttpSession(Session):

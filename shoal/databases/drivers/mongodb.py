@@ -14,7 +14,8 @@ from pymongo.common import VALIDATORS
 from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure
 from pymongo.read_concern import ReadConcern
 
-from shoal.databases.clients.session import (
+from shoal.databases.drivers.unix_relay import unix_relay
+from shoal.databases.session import (
     OTHER_VALUE,
     AccessDenied,
     MemberState,
@@ -24,9 +25,8 @@ from shoal.databases.clients.session import (
     Session,
     StoreMissing,
     Value,
+    Write,
 )
-from shoal.databases.drivers.unix_relay import unix_relay
-from shoal.scenario.workload_models.base import Request
 
 OWN_DATABASE = "shoal"
 UNAUTHORIZED, AUTHENTICATION_FAILED, NOT_YET_INITIALIZED = 13, 18, 94
@@ -141,7 +141,7 @@ class MongodbSession(Session):
                 collection.update_one({"_id": BARRIER}, {"$inc": {"v": 1}}, upsert=True)
         return value
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
             self._write(store, key, request)
 
@@ -167,7 +167,7 @@ class MongodbSession(Session):
             raise NotANumber(stored)
         return self.parse_number(str(int(stored)))
 
-    def _write(self, store: str, key: int, request: Request) -> None:
+    def _write(self, store: str, key: int, request: Write) -> None:
         self.require_primary()
         is_safest = self.consistency == "linearizable"
         concern = self._safest_concern if is_safest else WRITE_CONCERNS[self.consistency]

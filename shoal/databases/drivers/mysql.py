@@ -4,7 +4,8 @@ import pymysql
 from pymysql.constants import ER
 from pymysql.converters import encoders
 
-from shoal.databases.clients.session import (
+from shoal.databases.drivers.sql import Rows, SqlSession
+from shoal.databases.session import (
     AccessDenied,
     DatabaseMissing,
     NoEffect,
@@ -12,7 +13,6 @@ from shoal.databases.clients.session import (
     StoreMissing,
     Value,
 )
-from shoal.databases.drivers.sql import Rows, SqlSession
 
 OWN_DATABASE = "shoal"
 CONFLICTS = (ER.LOCK_DEADLOCK, ER.LOCK_WAIT_TIMEOUT, ER.CHECKREAD)

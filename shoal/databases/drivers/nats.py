@@ -12,7 +12,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.js.api import Header
 
-from shoal.databases.clients.session import (
+from shoal.databases.session import (
     OTHER_VALUE,
     AccessDenied,
     MemberState,
@@ -21,10 +21,10 @@ from shoal.databases.clients.session import (
     StoreMissing,
     Unconfirmed,
     Value,
+    Write,
     decode_base64,
 )
-from shoal.docker.deployment.commands import NO_ANSWER
-from shoal.scenario.workload_models.base import Request
+from shoal.system.machine.timeouts import NO_ANSWER
 
 NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
@@ -159,7 +159,7 @@ class NatsSession(Session):
         is_replica = any(replica["name"] == own_name for replica in cluster.get("replicas") or ())
         return MemberState(("",) if is_leader else (), is_leader or is_replica)
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         subject = f"{store}.{request.argument if request.function == 'add' else key}"
         if request.function != "cas":
             self._request(subject, request.argument)

@@ -2,7 +2,8 @@
 
 from pg8000.native import Connection, DatabaseError, InterfaceError
 
-from shoal.databases.clients.session import (
+from shoal.databases.drivers.sql import Rows, SqlSession
+from shoal.databases.session import (
     AccessDenied,
     DatabaseMissing,
     LoginUnusable,
@@ -10,9 +11,8 @@ from shoal.databases.clients.session import (
     StoreMissing,
     Unconfirmed,
     Value,
+    Write,
 )
-from shoal.databases.drivers.sql import Rows, SqlSession
-from shoal.scenario.workload_models.base import Request
 
 ROLLED_BACK = ("40001", "40P01", "25006")
 """The SQLSTATEs serialization_failure, deadlock_detected and read_only_sql_transaction."""
@@ -89,7 +89,7 @@ class PostgresSession(SqlSession):
     def read_settings(self) -> dict[str, str]:
         return {name: self._run(f"show {name}").rows[0][0] for name in SETTINGS}
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         # A commit that waits for a standby outlives its client. Cancelling it would show readers a value that
         # a failover can lose. So the session that follows a timeout holds its writes back instead.
         self.require_primary()

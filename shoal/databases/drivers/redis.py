@@ -10,7 +10,7 @@ from redis import exceptions
 from redis.connection import DefaultParser
 from redis.crc import key_slot
 
-from shoal.databases.clients.session import (
+from shoal.databases.session import (
     OTHER_VALUE,
     AccessDenied,
     MemberState,
@@ -20,8 +20,8 @@ from shoal.databases.clients.session import (
     Session,
     Unconfirmed,
     Value,
+    Write,
 )
-from shoal.scenario.workload_models.base import Request
 
 type Command = tuple[str | int, ...]
 type Parse = Callable[[object], Value]
@@ -184,7 +184,7 @@ class RedisSession(Session):
             raise NotANumber(reply)
         return tuple(map(self.parse_number, reply))
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         name = self._key_name(store, key, request.argument if self.spec.model == "set" else key)
         if request.function != "cas":
             verbs = {"set": "SADD", "counter": "INCRBY", "queue": "RPUSH", "log": "RPUSH"}

@@ -4,8 +4,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
-from shoal.databases.clients.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value
-from shoal.scenario.workload_models.base import Request
+from shoal.databases.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value, Write
 
 
 class Rows(NamedTuple):
@@ -68,9 +67,9 @@ class SqlSession(Session):
         except UnicodeDecodeError as error:
             return [error.object]  # no number, so the parser refuses it, and that ends the session
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         self.require_primary()
-        function, value, _ = request
+        function, value = request.function, request.argument
         if function in ("begin", "commit", "rollback"):
             self._is_in_transaction = False
             self.execute(function)

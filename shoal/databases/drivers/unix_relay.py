@@ -7,7 +7,7 @@ import tempfile
 import threading
 from collections.abc import Iterator
 
-from shoal.databases.clients.session import Tunnels
+from shoal.databases.session import Tunnels
 
 READ_BYTES_MAX = 1 << 16
 

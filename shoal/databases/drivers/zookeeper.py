@@ -12,7 +12,7 @@ from kazoo.client import KazooClient
 from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
 from kazoo.retry import KazooRetry
 
-from shoal.databases.clients.session import (
+from shoal.databases.session import (
     OTHER_VALUE,
     AccessDenied,
     NoEffect,
@@ -21,9 +21,9 @@ from shoal.databases.clients.session import (
     StoreMissing,
     Unconfirmed,
     Value,
+    Write,
 )
-from shoal.docker.deployment.commands import NO_ANSWER
-from shoal.scenario.workload_models.base import Request
+from shoal.system.machine.timeouts import NO_ANSWER
 
 SESSION_S = 60.0
 """The timeout to ask for. A server grants at most 20 of its ticks."""
@@ -120,7 +120,7 @@ class ZookeeperSession(Session):
             tunnel.sendall(b"srvr")
             return b"Mode: leader" in reply.read().splitlines()
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         path = f"/{store}/{key}"
         try:
             if request.function == "add":

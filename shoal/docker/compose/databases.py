@@ -3,9 +3,9 @@
 import posixpath
 import re
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.docker.compose.deploy import Service
 from shoal.node.model.access import is_path_in_folders
-from shoal.scenario.schema.systems import SYSTEMS
 
 IMAGES = frozenset((
     "activemq", "activemq-artemis", "activemq-classic", "arangodb", "cassandra", "clickhouse",

@@ -13,6 +13,7 @@ from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.http_request import HttpRequest
 from shoal.system.advice.suggestions import real_programs_switch
 from shoal.system.machine import timeouts
+from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import Outcome, StepFailed, Testbed, command_failure
 
@@ -41,7 +42,6 @@ NOT_EXECUTABLE = 126
 """Exit codes from here up mean that a command could not be started, or was killed by a signal."""
 NOT_FOUND = 127
 OVERHEAD_TRIES = 5
-NO_ANSWER = "no answer within"
 NO_RESULT = "so Shoal does not know its result"
 DEFAULT_TIMEOUT = FailureFacts("default timeout", is_unknown=True)
 SIMULATOR_ABORT = FailureFacts("aborted by the simulator", is_unknown=True)

@@ -6,17 +6,9 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from shoal.databases.credentials import Login
 from shoal.scenario.results.stores import DataPlace
 from shoal.scenario.schema.background import ScenarioTraffic
-
-
-@dataclass(frozen=True, slots=True)
-class Login:
-    """The credentials of a ready client. An empty field is not sent."""
-
-    user: str = ""
-    password: str = field(default="", repr=False)
-    database: str = ""
 
 
 @dataclass(frozen=True, slots=True)

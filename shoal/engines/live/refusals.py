@@ -7,6 +7,7 @@ from importlib.util import find_spec
 from shoal.cluster.hosts.host import Host
 from shoal.cluster.record import require_running_cluster
 from shoal.cluster.supervisor_client import foreign_store_message
+from shoal.databases.catalog import SYSTEMS
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.node.containers.host_paths import describe_missing_mount, is_emulated_host_path
 from shoal.node.keeper.disk.requests import check_fuse_device
@@ -16,7 +17,6 @@ from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
-from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.schema.topology import topology_of
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements

@@ -5,9 +5,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.node.chaos.durations import span
 from shoal.scenario.schema.background import CLIENTS_MAX, ScenarioTraffic
-from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.workload_models.table import MODELS

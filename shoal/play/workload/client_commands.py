@@ -6,12 +6,13 @@ import math
 from collections import deque
 from collections.abc import Sequence
 
+from shoal.databases.shells import strip_redis_redirect_lines
 from shoal.docker.deployment.client import DockerClient
-from shoal.docker.deployment.commands import COMMAND_S, NO_ANSWER, STARTING_S
+from shoal.docker.deployment.commands import COMMAND_S, STARTING_S
 from shoal.node.tasks import TaskScope
 from shoal.scenario.schema.background import ScenarioClient
-from shoal.scenario.schema.known_clients import strip_redis_redirect_lines
 from shoal.system.machine import timeouts
+from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.engine_api import CommandNotStarted, EngineApiError
 from shoal.testbed.interface import Outcome, Testbed

@@ -11,14 +11,15 @@ import random
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from shoal.databases.clients.client import ReadyClient
-from shoal.databases.clients.preparation import take_store
-from shoal.databases.drivers.http_store import key_name
+from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
+from shoal.play.ready_clients.client import ReadyClient
+from shoal.play.ready_clients.http_store import key_name
+from shoal.play.ready_clients.preparation import take_store
 from shoal.play.workload.checkups import CheckupReader
 from shoal.play.workload.client_commands import (
     ClientStartThrottle,
@@ -33,7 +34,6 @@ from shoal.play.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Uns
 from shoal.play.workload.verdict import judge_workload
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.workload_models.base import Request
 from shoal.scenario.workload_models.causal import CausalModel
 from shoal.testbed.interface import StepFailed, Testbed

@@ -11,8 +11,8 @@ import itertools
 import random
 from collections.abc import Callable, Sequence
 
-from shoal.databases.clients.client import ReadyClient
 from shoal.judge.by_model.final_reads import MOVING_CLIENT
+from shoal.play.ready_clients.client import ReadyClient
 from shoal.play.workload.operations import Client
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload_models.base import Request

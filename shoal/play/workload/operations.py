@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.databases.clients.client import ReadyClient
-from shoal.databases.clients.session import NotANumber
+from shoal.databases.session import NotANumber
 from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
+from shoal.play.ready_clients.client import ReadyClient
 from shoal.play.workload.client_commands import ExecPerOperationClient, PersistentClientProcess
 from shoal.play.workload.recording import WorkloadRecording
 from shoal.play.workload.replies import (

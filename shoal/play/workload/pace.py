@@ -10,11 +10,11 @@ import random
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
-from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.workload_models.table import MODELS
 
 RATES = (8.0, 12.0, 8.0, 30.0)

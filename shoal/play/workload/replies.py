@@ -9,10 +9,10 @@ Any other outcome is unknown.
 import re
 from typing import Any, NamedTuple
 
+from shoal.databases.shells import strip_redis_redirect_lines
 from shoal.judge import Outcome
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import ScenarioCommand
-from shoal.scenario.schema.known_clients import strip_redis_redirect_lines
 from shoal.scenario.workload_models.base import Shape
 
 INTERRUPTED = 124

@@ -11,13 +11,14 @@ from typing import NamedTuple
 import msgspec
 
 from shoal.docker.deployment.client import DockerClient
-from shoal.docker.deployment.commands import NO_ANSWER, STARTING_S, wget_status
+from shoal.docker.deployment.commands import STARTING_S, wget_status
 from shoal.docker.deployment.http_exchange import WrongResponse, check_status, format_request
 from shoal.node.model.timed_request import TimedRequest, TimedResult
 from shoal.node.tasks import TaskScope
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
+from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.engine_api import EngineApiError
 from shoal.testbed.failure_facts import FailureFacts

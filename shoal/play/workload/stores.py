@@ -4,13 +4,13 @@ import asyncio
 import math
 from collections.abc import Collection, Sequence
 
-from shoal.databases.clients.primaries import PrimaryRecord, PrimaryTracker
+from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
+from shoal.play.ready_clients.primaries import PrimaryRecord, PrimaryTracker
 from shoal.scenario.results.stores import StoreResult
-from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.testbed.interface import Testbed
 
 SAME_AIM_S = 1.0

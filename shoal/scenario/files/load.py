@@ -16,7 +16,7 @@ import msgspec
 import yaml
 from msgspec.structs import replace
 
-from shoal.databases.clients.logins import mask_password
+from shoal.databases.credentials import mask_password
 from shoal.docker.compose.placed import replica_names
 from shoal.docker.compose.replacement import with_replaced_containers
 from shoal.docker.compose.replicas import expand_replica_patterns

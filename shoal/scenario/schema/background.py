@@ -5,12 +5,12 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
+from shoal.databases.catalog import LOGIN_KEYS, SYSTEMS
+from shoal.databases.shells import KNOWN_CLIENTS, DatabaseClientPreset
 from shoal.judge.isolation.levels import LEVELS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
-from shoal.scenario.schema.known_clients import KNOWN_CLIENTS, DatabaseClientPreset
 from shoal.scenario.schema.operations import ScenarioCarry
 from shoal.scenario.schema.operations import ScenarioCommand as ScenarioCommand
-from shoal.scenario.schema.systems import LOGIN_KEYS, SYSTEMS
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 from shoal.scenario.workload_models.base import WorkloadModel
 from shoal.scenario.workload_models.table import FUNCTIONS, MODELS

@@ -3,11 +3,11 @@
 import re
 from collections.abc import Iterator
 
+from shoal.databases.catalog import HTTP, LOGIN_KEYS, SYSTEMS
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
 from shoal.scenario.schema.background import SYSTEM_KEYS, ScenarioTraffic
 from shoal.scenario.schema.operations import REQUEST_KEYS
-from shoal.scenario.schema.systems import HTTP, LOGIN_KEYS, SYSTEMS
 from shoal.scenario.validation.http_store import http_store_problems
 from shoal.scenario.workload_models.table import (
     FUNCTIONS,

@@ -24,6 +24,7 @@ lazy from subprocess import DEVNULL, PIPE, CompletedProcess, Popen, TimeoutExpir
 VARIABLE = "SHOAL_TIMEOUT_FACTOR"
 FACTOR_MIN, FACTOR_MAX = 0.001, 1000
 REMEDY = f"run it with less load, or raise {VARIABLE}"
+NO_ANSWER = "no answer within"
 HANG_S = 60.0
 """The timeout for operations that always finish unless something hangs."""
 STEP_S = 0.1

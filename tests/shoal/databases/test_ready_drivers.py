@@ -12,9 +12,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.databases.clients.session import AccessDenied, NoEffect, Tunnels
+from shoal.databases.credentials import Login
 from shoal.databases.drivers import etcd, mongodb, mysql, nats, postgres, zookeeper
-from shoal.docker.deployment.stores import Login
+from shoal.databases.session import AccessDenied, NoEffect, Tunnels
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from tests.node.calls.test_real_drivers import HOST, postgresql, run, serving  # noqa: F401 - a fixture

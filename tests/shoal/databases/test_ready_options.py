@@ -6,10 +6,10 @@ import sys
 import pytest
 
 import shoal
+from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.engines.live.refusals import check_scenario_is_playable
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.secret_references import with_secret_references
-from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scripting.session import Refused
 from shoal.testbed.interface import Unsupported
 

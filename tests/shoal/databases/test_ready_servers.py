@@ -11,12 +11,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoal.databases.clients import connection
-from shoal.databases.clients.session import AccessDenied, NoEffect, NotPrimary, Unconfirmed
-from shoal.docker.deployment.stores import Login
+from shoal.databases.catalog import HTTP, SYSTEMS
+from shoal.databases.credentials import Login
+from shoal.databases.session import AccessDenied, NoEffect, NotPrimary, Unconfirmed
 from shoal.judge import Outcome
+from shoal.play.ready_clients import connection
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.workload_models.base import Request
 from tests.support.loopback_tunnels import connect_on_loopback
 from tests.support.ready_servers import LOGINS, PASSWORD, running_server

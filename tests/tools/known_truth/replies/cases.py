@@ -4,7 +4,7 @@ import math
 import random
 from dataclasses import dataclass, replace
 
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.databases.catalog import SYSTEMS
 
 PAIRS = [
     (system, model)

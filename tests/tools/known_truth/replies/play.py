@@ -11,9 +11,10 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 from unittest import mock
 
-from shoal.databases.clients.client import ReadyClient
-from shoal.docker.deployment.stores import Login, WorkloadStore
+from shoal.databases.credentials import Login
+from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
+from shoal.play.ready_clients.client import ReadyClient
 from shoal.play.workload.clients import WorkloadRunner
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic

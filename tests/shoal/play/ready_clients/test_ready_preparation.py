@@ -13,10 +13,10 @@ from unittest.mock import AsyncMock, Mock
 import msgspec
 import pytest
 
-from shoal.databases.clients import access, connection, preparation
-from shoal.databases.clients.session import AccessDenied, LoginUnusable, NotPrimary, Session
+from shoal.databases.session import AccessDenied, LoginUnusable, NotPrimary, Session
 from shoal.engines.guest.messages import KernelStatus, Played
 from shoal.engines.guest.outcome import result_of
+from shoal.play.ready_clients import access, connection, preparation
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.system.machine.timeouts import LoadAdjustedClock

@@ -5,12 +5,12 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.scenario.results.stores import join_names
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.schema.values import Seconds
 
 SETTLE_S_MIN = 40.0

@@ -4,8 +4,7 @@ import math
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, cast
 
-from shoal.databases.clients.connection import CallResult, ServerConnection
-from shoal.databases.clients.session import (
+from shoal.databases.session import (
     DatabaseMissing,
     NoEffect,
     NotANumber,
@@ -17,6 +16,7 @@ from shoal.databases.clients.session import (
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
+from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.scenario.workload_models.base import TRANSACTION, Request
 from shoal.scenario.workload_models.table import MODELS
 from shoal.testbed.interface import Testbed

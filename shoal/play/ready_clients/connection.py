@@ -8,18 +8,19 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, NamedTuple
 
-from shoal.databases.clients.session import LoginUnusable, NoEffect, NotANumber, Session, Tunnels, Unconfirmed
+from shoal.databases.catalog import HTTP
+from shoal.databases.credentials import Login
+from shoal.databases.session import LoginUnusable, NoEffect, NotANumber, Session, Tunnels, Unconfirmed
 from shoal.docker.deployment.client import DockerClient
-from shoal.docker.deployment.commands import NO_ANSWER
-from shoal.docker.deployment.stores import Login
 from shoal.judge import Outcome
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.interface import Testbed, Unsupported
+lazy from shoal.play.ready_clients.http_store import HttpStoreSession
 
 SESSIONS = {
     "consul": "consul:ConsulSession",
     "etcd": "etcd:EtcdSession",
-    "http": "http_store:HttpStoreSession",
     "mariadb": "mysql:MysqlSession",
     "mongodb": "mongodb:MongodbSession",
     "mysql": "mysql:MysqlSession",
@@ -69,7 +70,7 @@ class ServerConnection:
     ) -> None:
         self._spec, self._container, self._login, self._shards = spec, container, login, shards
         self._testbed, self._docker = testbed, docker
-        self._session_class = pkgutil.resolve_name(f"{__package__}.drivers.{SESSIONS[spec.system]}")
+        self._session_class = _session_class_of(spec.system)
         self._session: Session | None = None
         self._thread = ThreadPoolExecutor(1, "ready client")
         self._next_connect_at = testbed.now()
@@ -119,6 +120,12 @@ class ServerConnection:
         return result._replace(
             numbers_read=tuple(session.numbers_read), redirected_to=session.redirected_to, token=session.token
         )
+
+
+def _session_class_of(system: str) -> Callable[[ScenarioTraffic, Login, Tunnels], Session]:
+    if system == HTTP:
+        return HttpStoreSession
+    return pkgutil.resolve_name(f"shoal.databases.drivers.{SESSIONS[system]}")
 
 
 def _attempt(work: Callable[[Session], object], session: Session) -> CallResult:

@@ -7,11 +7,12 @@ is what the workload tests. So the prefix is random. In the guest kernel, random
 import secrets
 from collections.abc import Callable
 
-from shoal.databases.clients.connection import CallResult, ServerConnection
-from shoal.databases.clients.session import NoEffect, NotANumber, NotServing, Session
+from shoal.databases.credentials import Login
+from shoal.databases.session import NoEffect, NotANumber, NotServing, Session
 from shoal.docker.deployment.client import DockerClient
-from shoal.docker.deployment.stores import Login, Member, WorkloadStore
+from shoal.docker.deployment.stores import Member, WorkloadStore
 from shoal.judge import Outcome
+from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from shoal.system.machine import timeouts

@@ -4,14 +4,14 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from shoal.databases.clients.outer_settings import ports_of_patroni
-from shoal.databases.clients.probing import PortProbe
-from shoal.databases.clients.programs import ports_to_try, server_processes
-from shoal.databases.survey.grouping import group_servers
-from shoal.databases.survey.handshakes import HANDSHAKES, Answer, recognize
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.processes import read_processes
 from shoal.node.model.processes import ContainerProcesses
+from shoal.play.ready_clients.outer_settings import ports_of_patroni
+from shoal.play.ready_clients.probing import PortProbe
+from shoal.play.ready_clients.programs import ports_to_try, server_processes
+from shoal.play.survey.grouping import group_servers
+from shoal.play.survey.handshakes import HANDSHAKES, Answer, recognize
 from shoal.scenario.results.survey import FoundStore
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Testbed

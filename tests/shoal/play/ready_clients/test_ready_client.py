@@ -6,11 +6,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from shoal.databases.clients.client import FOLLOWER_S, ReadyClient
-from shoal.databases.clients.connection import CallResult, ServerConnection
-from shoal.databases.clients.session import NoEffect, NotPrimary, Tunnels
-from shoal.docker.deployment.stores import Login
+from shoal.databases.credentials import Login
+from shoal.databases.session import NoEffect, NotPrimary, Tunnels
 from shoal.judge import Outcome
+from shoal.play.ready_clients.client import FOLLOWER_S, ReadyClient
+from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.scenario.workload_models.base import Request
 from tests.tools.known_truth.replies.cases import Case
 from tests.tools.known_truth.replies.play import World
@@ -23,7 +23,7 @@ APPENDS = Request("txn", (("append", 1, 7), ("append", 2, 8)))
 def scripted(monkeypatch, model, *results):
     """Return a world, its client, and the client's connection, whose calls have these results."""
     world, connection = World(Case("postgres", model)), Mock(call=AsyncMock(side_effect=results))
-    monkeypatch.setattr("shoal.databases.clients.client.ServerConnection", lambda *_: connection)
+    monkeypatch.setattr("shoal.play.ready_clients.client.ServerConnection", lambda *_: connection)
     return world, ReadyClient(world.unused_stores[0], "db", world, world, pytest.fail), connection
 
 

@@ -12,19 +12,65 @@ import threading
 from abc import ABC, abstractmethod
 from base64 import b64decode
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, Protocol
 
-from shoal.docker.deployment.stores import Login
+from shoal.databases.catalog import SYSTEMS
+from shoal.databases.credentials import Login
 from shoal.judge.values import short_repr
-from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import SYSTEMS
-from shoal.scenario.workload_models.base import Request
 
 type Value = int | tuple[int, ...] | None
 """The result of a read; None for a write, and for an empty register or queue."""
 OTHER_VALUE = "the register has another value"
 _NUMBER = re.compile(r"0|-?[1-9][0-9]{0,17}")
 """Matches a number as the clients write it. ``int`` would also take "007", " 7" and "1_0"."""
+
+
+class WorkloadOptions(Protocol):
+    """The keys of a scenario's workload that a session reads."""
+
+    @property
+    def system(self) -> str:
+        """The name of the database's record."""
+
+    @property
+    def model(self) -> str:
+        """One of the record's ``models``."""
+
+    @property
+    def consistency(self) -> str | None:
+        """One of the record's ``consistencies``, if the workload names one."""
+
+    @property
+    def source_containers(self) -> tuple[str, ...]:
+        """The containers that have clients."""
+
+    @property
+    def to(self) -> str:
+        """The server's host; "" if each client has its server in its own container."""
+
+    @property
+    def port(self) -> int | None:
+        """The server's port, if it is known."""
+
+    @property
+    def user(self) -> str | None:
+        """The user, if the workload names one."""
+
+    @property
+    def timeout_s(self) -> float:
+        """The timeout of an operation."""
+
+
+class Write(Protocol):
+    """An operation of a workload's model, other than its read."""
+
+    @property
+    def function(self) -> str:
+        """Its name, such as "add", "write", "cas" or "commit"."""
+
+    @property
+    def argument(self) -> Any:
+        """The number to write; for "cas", the old and the new one."""
 
 
 class NoEffect(Exception):
@@ -101,7 +147,7 @@ class _Tunnel(socket.socket):
 class Tunnels:
     """Opens the connections of one session from inside its container. Any thread can cut them."""
 
-    def __init__(self, connect: Callable[[socket.socket, str, int], None], spec: ScenarioTraffic) -> None:
+    def __init__(self, connect: Callable[[socket.socket, str, int], None], spec: WorkloadOptions) -> None:
         self._connect = connect
         self.server = spec.to, spec.port or SYSTEMS[spec.system].port
         """The host and the port. An empty host is the container itself."""
@@ -148,7 +194,7 @@ class Session(ABC):
     fault_errors: ClassVar[tuple[type[Exception], ...]] = ()
     """What the driver raises for an error reply or a broken connection, besides OSError."""
 
-    def __init__(self, spec: ScenarioTraffic, login: Login, tunnels: Tunnels) -> None:
+    def __init__(self, spec: WorkloadOptions, login: Login, tunnels: Tunnels) -> None:
         self.spec, self.login, self.tunnels = spec, login, tunnels
         self.consistency = spec.consistency or SYSTEMS[spec.system].consistencies[0]
         self.timeout_s = spec.timeout_s
@@ -160,7 +206,7 @@ class Session(ABC):
         """The tags with which the client spreads its keys over the shards. ``create_store`` chooses them."""
         self.redirected_to = ""
         """The host to which the server has sent the client in the current call, if any."""
-        self.token: Any = spec.carry_spec.first if spec.carry_spec else None
+        self.token: Any = None
         """What the next request carries. A confirmed operation replaces it with the token of its answer."""
 
     @abstractmethod
@@ -184,7 +230,7 @@ class Session(ABC):
         """
 
     @abstractmethod
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         """Do one of the model's other functions."""
 
     @abstractmethod

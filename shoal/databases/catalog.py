@@ -1,4 +1,4 @@
-"""Lists the systems that have a ready client, with their options. shoal/databases/clients has the clients."""
+"""Lists the systems that have a ready client, with their options. shoal/play/ready_clients has the clients."""
 
 from typing import NamedTuple
 

@@ -7,13 +7,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.databases.clients.preparation import prepare_store
-from shoal.databases.clients.programs import SERVER_PROGRAMS, data_places
-from shoal.databases.survey.servers import POLL_S, ServerFinder
 from shoal.docker.deployment.client import DockerClient, ok
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.node.model.gaps import Gap
 from shoal.node.model.mount import KEPT
+from shoal.play.ready_clients.preparation import prepare_store
+from shoal.play.ready_clients.programs import SERVER_PROGRAMS, data_places
+from shoal.play.survey.servers import POLL_S, ServerFinder
 from shoal.scenario.results.stores import DataPlace, join_names, peers_of_members
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic

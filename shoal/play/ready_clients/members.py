@@ -9,13 +9,14 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from shoal.databases.clients.access import ServerAccess
-from shoal.databases.clients.outer_settings import read_outer_settings
-from shoal.databases.clients.programs import CLOSES_DATA_FILES, data_places, server_processes
-from shoal.databases.clients.session import NoEffect, Session
+from shoal.databases.credentials import Login
+from shoal.databases.session import NoEffect, Session
 from shoal.docker.deployment.client import DockerClient, ok
 from shoal.docker.deployment.processes import read_processes, read_unwatched_files
-from shoal.docker.deployment.stores import Login, Member, WorkloadStore
+from shoal.docker.deployment.stores import Member, WorkloadStore
+from shoal.play.ready_clients.access import ServerAccess
+from shoal.play.ready_clients.outer_settings import read_outer_settings
+from shoal.play.ready_clients.programs import CLOSES_DATA_FILES, data_places, server_processes
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.system.machine import timeouts

@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from shoal.databases.clients.connection import ServerConnection
-from shoal.docker.deployment.stores import Login
+from shoal.databases.credentials import Login
 from shoal.judge import Outcome
+from shoal.play.ready_clients.connection import ServerConnection
 from shoal.play.workload.kept import export_for_jepsen, judge_saved_run
 from shoal.report.folder import write_history
 from shoal.scenario.workload_models.base import Request

@@ -11,11 +11,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoal.databases.clients import http_preparation
-from shoal.databases.clients.client import ReadyClient
-from shoal.databases.clients.preparation import prepare_store
-from shoal.docker.deployment.stores import Login, WorkloadStore
+from shoal.databases.credentials import Login
+from shoal.docker.deployment.stores import WorkloadStore
 from shoal.play.deployment import deployment_only_scenario
+from shoal.play.ready_clients import http_preparation
+from shoal.play.ready_clients.client import ReadyClient
+from shoal.play.ready_clients.preparation import prepare_store
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.workload_models.base import Request

@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 
 import bson
 
-from shoal.databases.clients.probing import PortProbe
+from shoal.play.ready_clients.probing import PortProbe
 
 type Part = Literal["member", "coordinator", "router", "proxy", "no store"]
 """What a server does for its store. A "proxy" answers like a server, but runs another program."""

@@ -4,11 +4,11 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.docker.deployment.mounts import storage_at
 from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
 from shoal.scenario.results.stores import DataPlace
-from shoal.scenario.schema.systems import SYSTEMS
 
 _MYSQL_PROGRAMS = ("mysqld", "mariadbd")
 SERVER_PROGRAMS = {

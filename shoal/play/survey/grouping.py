@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace
 
-from shoal.databases.survey.handshakes import Answer
+from shoal.play.survey.handshakes import Answer
 from shoal.scenario.results.survey import FoundStore
 
 COORDINATION_SYSTEMS = ("consul", "etcd", "zookeeper")

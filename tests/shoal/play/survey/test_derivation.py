@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from shoal.databases.survey.derivation import derive_scenario, describe_survey
-from shoal.databases.survey.grouping import group_servers
-from shoal.databases.survey.handshakes import Answer
-from shoal.databases.survey.inspection import folder_for_volume
 from shoal.node.model.gaps import Gap
+from shoal.play.survey.derivation import derive_scenario, describe_survey
+from shoal.play.survey.grouping import group_servers
+from shoal.play.survey.handshakes import Answer
+from shoal.play.survey.inspection import folder_for_volume
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.stores import peers_of_members

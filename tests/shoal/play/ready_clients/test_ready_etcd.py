@@ -7,7 +7,7 @@ import pytest
 
 import shoal
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.databases.clients import preparation
+from shoal.play.ready_clients import preparation
 from shoal.scripting.session import Refused
 
 pytestmark = pytest.mark.slow

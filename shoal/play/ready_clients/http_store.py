@@ -6,11 +6,21 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 from urllib.parse import urljoin, urlsplit
 
-from shoal.databases.clients.session import NoEffect, NotANumber, NotServing, Session, Unconfirmed, Value
+from shoal.databases.credentials import Login
+from shoal.databases.session import (
+    NoEffect,
+    NotANumber,
+    NotServing,
+    Session,
+    Tunnels,
+    Unconfirmed,
+    Value,
+    Write,
+)
 from shoal.judge.printed import compile_pattern
 from shoal.judge.values import short_repr
+from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.operations import Answers, ScenarioCommand, fill_in, parse_json_path, statuses_in
-from shoal.scenario.workload_models.base import Request
 
 BODY_BYTES_MAX = 1 << 22
 """An answer holds one value, and perhaps a token. A longer answer leaves its operation unknown."""
@@ -67,6 +77,12 @@ class HttpStoreSession(Session):
     """Opens a connection for each request, so that an idle one which has broken leaves no write unknown."""
 
     fault_errors = (http.client.HTTPException,)
+    spec: ScenarioTraffic
+
+    def __init__(self, spec: ScenarioTraffic, login: Login, tunnels: Tunnels) -> None:
+        super().__init__(spec, login, tunnels)
+        if spec.carry_spec:
+            self.token = spec.carry_spec.first
 
     def connect(self) -> None:
         """Do nothing, since each request connects."""
@@ -104,7 +120,7 @@ class HttpStoreSession(Session):
         self._take_token(answer)
         return number
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def write(self, store: str, key: int, request: Write) -> None:
         described = self.spec.command_of("write")
         answer = self._ask(described, key_name(store, key), request.argument, NOT_EXECUTED)
         is_confirmed, has_failed = answer.confirms(described), answer.is_among(described.failed)

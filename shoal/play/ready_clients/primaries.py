@@ -10,12 +10,12 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace
 
-from shoal.databases.clients.connection import ServerConnection
-from shoal.databases.clients.session import MemberState
+from shoal.databases.session import MemberState
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
 from shoal.play.faults.record import FaultHistory
+from shoal.play.ready_clients.connection import ServerConnection
 from shoal.scenario.results.stores import Failover
 from shoal.testbed.interface import Testbed
 

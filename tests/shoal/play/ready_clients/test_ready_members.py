@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from shoal.databases.clients.login_files import logins_in_file
-from shoal.databases.clients.primaries import PrimaryRecord
-from shoal.databases.clients.programs import data_places, ports_to_try
-from shoal.databases.clients.session import MemberState
+from shoal.databases.session import MemberState
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
+from shoal.play.ready_clients.login_files import logins_in_file
+from shoal.play.ready_clients.primaries import PrimaryRecord
+from shoal.play.ready_clients.programs import data_places, ports_to_try
 
 INSPECTED = {
     "HostConfig": {"Mounts": [{"Source": "kept"}], "Tmpfs": {"/run": ""}},

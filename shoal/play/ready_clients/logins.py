@@ -4,12 +4,12 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from shoal.databases.clients.login_files import logins_in_file
-from shoal.databases.clients.settings import ServerSettings, read_server_settings
+from shoal.databases.credentials import Login, mask_password
 from shoal.docker.deployment.client import DockerClient
-from shoal.docker.deployment.stores import Login
+from shoal.play.ready_clients.login_files import logins_in_file
+from shoal.play.ready_clients.settings import ServerSettings, read_server_settings
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.system.masking.known import REFERENCE, known_secrets
+from shoal.system.masking.known import known_secrets
 from shoal.system.masking.rules import Source
 
 FURTHER_PASSWORDS_MAX = 4
@@ -70,14 +70,6 @@ DATABASES = {
     "mysql": ("MYSQL_DATABASE", "MARIADB_DATABASE"),
     "postgres": ("POSTGRES_DB", "POSTGRESQL_DATABASE", "PGDATABASE"),
 }
-
-
-def mask_password(system: str, password: str | None) -> None:
-    """Keep a ready client's password out of reports and saved scenarios."""
-    if system:
-        known_secrets.add_public_names([system])
-    if password and not REFERENCE.search(password):
-        known_secrets.add_variables({f"{system.upper()}_CLIENT_PASSWORD": password}, Source.AMBIENT)
 
 
 async def find_logins(spec: ScenarioTraffic, server: str, docker: DockerClient) -> list[Login]:

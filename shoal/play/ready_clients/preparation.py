@@ -10,14 +10,14 @@ from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
-from shoal.databases.clients.access import Attempt, ServerAccess
-from shoal.databases.clients.http_preparation import prepare_http_store
-from shoal.databases.clients.members import MemberSearch
-from shoal.databases.clients.session import AccessDenied, LoginUnusable, RoleHidden, Session
+from shoal.databases.catalog import HTTP
+from shoal.databases.session import AccessDenied, LoginUnusable, RoleHidden, Session
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.play.ready_clients.access import Attempt, ServerAccess
+from shoal.play.ready_clients.http_preparation import prepare_http_store
+from shoal.play.ready_clients.members import MemberSearch
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import HTTP
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed

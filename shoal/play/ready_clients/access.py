@@ -6,14 +6,14 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from shoal.databases.clients.connection import CallResult, ServerConnection
-from shoal.databases.clients.logins import find_logins
-from shoal.databases.clients.programs import ports_to_try
-from shoal.databases.clients.session import LoginUnusable, NoEffect, Session
+from shoal.databases.credentials import Login
+from shoal.databases.session import LoginUnusable, NoEffect, Session
 from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.processes import read_processes
-from shoal.docker.deployment.stores import Login
 from shoal.judge import Outcome
+from shoal.play.ready_clients.connection import CallResult, ServerConnection
+from shoal.play.ready_clients.logins import find_logins
+from shoal.play.ready_clients.programs import ports_to_try
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed, Unsupported

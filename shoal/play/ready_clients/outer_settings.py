@@ -3,11 +3,11 @@
 import json
 import re
 
-from shoal.databases.clients.probing import PortProbe
-from shoal.databases.clients.programs import server_processes
-from shoal.databases.clients.settings import read_server_settings
 from shoal.docker.deployment.client import DockerClient
 from shoal.node.model.processes import ContainerProcesses
+from shoal.play.ready_clients.probing import PortProbe
+from shoal.play.ready_clients.programs import server_processes
+from shoal.play.ready_clients.settings import read_server_settings
 from shoal.testbed.interface import Testbed
 
 PATRONI_KEYS = ("synchronous_mode", "synchronous_mode_strict", "ttl")
