@@ -11,7 +11,7 @@ import click
 
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
-from shoal.cli.seeds import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts

@@ -12,7 +12,7 @@ import click
 import msgspec
 
 from shoal.cli.results import Report, ResultWriter
-from shoal.cli.seeds import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import SeedSearchRequest, search_for_failures
 from shoal.cli.terminal import StatusLine
 from shoal.course.maelstrom.diagram import RunSequenceDiagram
 from shoal.course.maelstrom.junit import results_as_junit

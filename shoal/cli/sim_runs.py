@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from shoal.cli.output import print_next_step, print_table
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
+from shoal.cli.search_options import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.seed_ranges import is_seed_count
-from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
 from shoal.engines.search.detours import with_detour

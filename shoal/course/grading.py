@@ -26,9 +26,9 @@ from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grading import grade_images
 from shoal.course.job import GradingJob
 from shoal.course.lab import Condition, Lab, LabError
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.builder import BuildError
 from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.programs import prepare_programs
 from shoal.course.script.guest_cluster import GuestLabCluster
@@ -39,7 +39,7 @@ from shoal.course.submissions import write_files
 from shoal.engines.guest.kernel.build import kernel_cache_entry
 from shoal.engines.guest.kernel.source import KernelSource
 from shoal.engines.guest.machine import GuestMachine
-from shoal.engines.simulator.cluster.driver import SimulationDriver
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.node.errors import Failed, NodeError, TimedOut
 from shoal.node.model.visible import escape_control_characters
 from shoal.system.machine.architecture import why_no_guest_kernel

@@ -22,7 +22,7 @@ Value = str | int | bool
 Measure = Literal[
     "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
 ]
-"""The keys of Result.measures (shoal/course/maelstrom/result.py), plus one from checks/messages.py."""
+"""The keys of Result.measures (maelstrom/result.py), plus one from checks/message_observers.py."""
 
 
 class LabError(Exception):

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from shoal.course.checks.student_program import prepare_program_invocation
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.students import EXECUTABLE, PROGRAMS
 

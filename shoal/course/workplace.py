@@ -31,7 +31,7 @@ from shoal.course.lab import Lab, LabError
 from shoal.course.lab_clusters import is_cluster_of_seed, may_have_work
 from shoal.course.loading.lab_files import STARTER, read_starter_files, with_lab_folder
 from shoal.course.loading.load import LABS, LabFile, find, load, read_text
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.programs import prepare_programs
 from shoal.course.students import (

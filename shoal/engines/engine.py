@@ -11,8 +11,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from shoal.engines.guest.choice import EngineChoice
-from shoal.engines.guest.progress import Progress
+from shoal.engines.choice import EngineChoice
+from shoal.engines.progress import Progress
 from shoal.engines.search.causes import with_cause_from_runs
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.first_start import with_control_on_installed_system

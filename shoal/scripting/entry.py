@@ -14,9 +14,9 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
-from shoal.engines.choice import create_engine
+from shoal.engines.choice import load_scenario_and_choose_engine, require_engine
+from shoal.engines.creation import create_engine
 from shoal.engines.engine import EngineOptions
-from shoal.engines.guest.choice import load_scenario_and_choose_engine, require_engine
 from shoal.engines.live.compose.runner import read_model
 from shoal.engines.live.play import play as play_live
 from shoal.engines.live.testbed import LiveTestbed

@@ -23,7 +23,7 @@ from hypothesis import HealthCheck, settings
 
 from shoal.engines.guest.kernel.build import find_or_build_kernel
 from shoal.engines.guest.kernel.source import KernelSource
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.engines.simulator.kernel.fork_server import get_or_start_fork_server
 from shoal.node.keeper import user_ids
 from shoal.node.keeper.disk.requests import check_fuse_device

@@ -12,10 +12,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import closing
 from pathlib import Path
 
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.kernel.build import find_or_build_kernel
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.scenario.results.result import Result
 from tests.shoal.engines.guest.compiling import compile_programs
 from tests.shoal.engines.guest.scenarios import BRANCHING

@@ -9,7 +9,7 @@ import click
 
 from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors
 from shoal.cli.output import dask_options, json_option, print_json, print_next_step
-from shoal.cli.seeds import parse_seeds_option
+from shoal.cli.search_options import parse_seeds_option
 from shoal.cli.terminal import set_status_line
 lazy from shoal.course.loading.load import find, load
 lazy from shoal.course.teacher import formats, pages

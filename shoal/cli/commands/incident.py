@@ -16,7 +16,7 @@ from shoal.cli.output import (
     print_table,
     seed_option,
 )
-from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
+from shoal.cli.search_options import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.system.advice.suggestions import export_path_command, is_shoal_on_path, suggested_command
 lazy from shoal.engines.live.play import play as play_live

@@ -15,7 +15,7 @@ from click.core import ParameterSource
 from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors, print_grade
 from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, run_answer
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
-from shoal.cli.seeds import parse_seeds_option
+from shoal.cli.search_options import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
 from shoal.course.students import LANGUAGES, STUDENT
 from shoal.system.advice.suggestions import CLUSTER_VARIABLE, docker_env_command, suggested_command

@@ -17,10 +17,10 @@ from shoal.cli.output import (
     seed_option,
 )
 from shoal.cli.results import ResultWriter, add_result_options
-from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
+from shoal.cli.search_options import add_seed_search_options, seed_search_from_options
 from shoal.course.maelstrom.adversary import LASTING_KINDS
 from shoal.course.maelstrom.faults import KINDS
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cli.maelstrom_runs import MaelstromTestRunner

@@ -11,7 +11,7 @@ from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import local_images_option, python_interpreter_option
 from shoal.cli.parameter_types import CLUSTER
 from shoal.cli.results import ResultWriter, add_result_options
-from shoal.cli.seeds import (
+from shoal.cli.search_options import (
     accept_option,
     add_seed_search_options,
     seed_search_from_options,

@@ -18,7 +18,7 @@ from shoal.cli.output import (
 )
 from shoal.cli.parameter_types import CLUSTER, TIME
 from shoal.cli.results import FILE, ResultWriter, add_result_options, require_parent_folder
-from shoal.cli.seeds import (
+from shoal.cli.search_options import (
     accept_option,
     add_seed_search_options,
     seed_search_from_options,
@@ -31,11 +31,11 @@ lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.debug import run_to_debug_prompt
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
-lazy from shoal.engines.choice import create_engine
+lazy from shoal.engines.choice import choose_engine, load_scenario_and_choose_engine, require_engine
+lazy from shoal.engines.creation import create_engine
 lazy from shoal.engines.engine import Engine, EngineOptions
-lazy from shoal.engines.guest.choice import choose_engine, load_scenario_and_choose_engine, require_engine
 lazy from shoal.engines.guest.engine import GuestKernelEngine
-lazy from shoal.engines.guest.progress import Progress
+lazy from shoal.engines.progress import Progress
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from shoal.course.checks.messages import MessageSenderTracker, NodeResponseRecorder
+from shoal.course.checks.message_observers import MessageSenderTracker, NodeResponseRecorder
 from shoal.course.checks.reasons import feedback_for_finding
 from shoal.course.checks.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
 from shoal.course.checks.searches import SearchCoverage
@@ -29,10 +29,10 @@ from shoal.course.maelstrom.result import Result
 from shoal.course.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
 from shoal.course.maelstrom.schedules.frontier import ScheduleFrontier
 from shoal.course.maelstrom.schedules.schedule import Schedule, format_schedule
-from shoal.course.maelstrom.script import step_of_finding
+from shoal.course.maelstrom.script_player import step_of_finding
 from shoal.course.maelstrom.settings import Limits, Settings
 from shoal.course.maelstrom.workloads.workload import Options
-from shoal.engines.search.runs import confirm_by_replay
+from shoal.engines.search.replays import confirm_by_replay
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.interfaces import Clock

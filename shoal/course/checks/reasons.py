@@ -6,7 +6,7 @@ from shoal.course.lab import Condition, Lab, LabRunConfig
 from shoal.course.maelstrom import steps
 from shoal.course.maelstrom.questions import SILENT
 from shoal.course.maelstrom.run import BROKEN, FLOOD
-from shoal.course.maelstrom.script import step_of_finding
+from shoal.course.maelstrom.script_player import step_of_finding
 from shoal.judge.verdict import Finding
 
 CRASHED = "Your program has ended, or has broken a rule of the protocol or a limit."

@@ -24,7 +24,7 @@ from shoal.engines.guest.kernel.build import find_or_build_kernel
 from shoal.engines.guest.machine import BootConfig
 from shoal.engines.guest.messages import Image
 from shoal.engines.guest.modes import detect_jail_method
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.interpreter import PythonInterpreter, probe_interpreter
 from shoal.node.builtin_images.programs import find_init_program
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE

@@ -25,7 +25,7 @@ from shoal.docker.deployment.commands import last_line
 from shoal.engines.guest.archives import system
 from shoal.engines.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
 from shoal.engines.guest.kernel.build import CACHE
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.layers import build_folder_once, cache_key
 from shoal.scenario.files.node_settings import has_internet
 

@@ -20,12 +20,12 @@ from shoal.course.image.lab_secrets import secrets_of_lab
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
 from shoal.course.image.omissions import gaps_of_omissions
 from shoal.course.image.repeated_tests import RepeatedTests
-from shoal.course.image.results import NAMES_SHOWN
+from shoal.course.image.verdicts_of_tests import NAMES_SHOWN
 from shoal.course.job import GradingJob
 from shoal.course.lab import WHOLE_COMMAND, Condition
 from shoal.engines.guest.machine import BootConfig, GuestMachine
 from shoal.engines.guest.messages import Play
-from shoal.engines.guest.snapshots import max_snapshots_fitting_in_memory
+from shoal.engines.guest.snapshot_cache import max_snapshots_fitting_in_memory
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario

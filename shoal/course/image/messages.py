@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from shoal.course.guest.messages import GuestSetup, MetGaps
-from shoal.course.image.results import TestCase
+from shoal.course.image.verdicts_of_tests import TestCase
 from shoal.course.lab import Condition, LabTests, SubmittedImage
 from shoal.scenario.schema.model import Scenario
 

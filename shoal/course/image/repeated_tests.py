@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from shoal.course.grade import failed_condition_verdict
 from shoal.course.guest.channel import GuestFailed
 from shoal.course.image.messages import TestsEnded
-from shoal.course.image.results import NAMES_SHOWN, verdict_for_test
 from shoal.course.image.slow_starts import DELAY_S, uneven_delays
+from shoal.course.image.verdicts_of_tests import NAMES_SHOWN, verdict_for_test
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
 

@@ -24,9 +24,9 @@ from shoal.course.image.engine_proxy import EngineProxy
 from shoal.course.image.folder_files import PYTEST_SETTINGS, gaps_of_withheld_context, is_run_by
 from shoal.course.image.messages import RunTests, TestsEnded
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
-from shoal.course.image.results import CASES_MAX, TestCase, TestRecord
 from shoal.course.image.slow_starts import ContainerStarts
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
+from shoal.course.image.verdicts_of_tests import CASES_MAX, TestCase, TestRecord
 from shoal.course.image.work_folder import NO_SETTINGS, WorkFolder
 from shoal.course.lab import WHOLE_COMMAND
 from shoal.course.shell import describe_missing_tools

@@ -18,7 +18,7 @@ from shoal.course.maelstrom.evidence import (
 from shoal.course.maelstrom.messages import ERRORS, is_client
 from shoal.course.maelstrom.questions import WRONG
 from shoal.course.maelstrom.result import IN_CONTAINERS, FaultEvent
-from shoal.course.maelstrom.script import step_of_finding
+from shoal.course.maelstrom.script_player import step_of_finding
 from shoal.course.maelstrom.settings import Settings
 from shoal.course.maelstrom.transcript import RecordedRun, TranscriptEntry
 from shoal.report import messages as report

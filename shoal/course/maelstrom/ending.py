@@ -9,9 +9,9 @@ restarts could repair the damage that it shows.
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
+from shoal.course.maelstrom.applied_failures import explain_rejected_request_that_took_effect
 from shoal.course.maelstrom.clients import ClientPool
 from shoal.course.maelstrom.questions import SILENT
-from shoal.course.maelstrom.refusals import explain_rejected_request_that_took_effect
 from shoal.course.maelstrom.result import FaultEvent
 from shoal.course.maelstrom.settings import Settings
 from shoal.course.maelstrom.workloads.workload import LAST_READ, VerdictWithStatistics, Workload

@@ -17,7 +17,7 @@ from typing import Any
 from shoal.course.maelstrom import steps
 from shoal.course.maelstrom.messages import Body, is_client
 from shoal.course.maelstrom.result import FaultEvent, Result
-from shoal.course.maelstrom.script import step_of_finding
+from shoal.course.maelstrom.script_player import step_of_finding
 from shoal.course.maelstrom.settings import Settings
 from shoal.course.maelstrom.transcript import INSTANT_S, TranscriptEntry
 from shoal.judge.values import canonical_json

@@ -1,4 +1,4 @@
-"""Generates random faults as steps, which a MaelstromStepExecutor applies (script.py).
+"""Generates random faults as steps, which a MaelstromStepExecutor applies (script_player.py).
 
 Each kind of fault has its own loop: wait, inject, wait, heal.
 """

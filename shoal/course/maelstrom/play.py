@@ -25,7 +25,7 @@ from shoal.course.maelstrom.result import (
 )
 from shoal.course.maelstrom.run import QUIET, ExecutionEnvironment, MaelstromRun, MaelstromRunCallbacks
 from shoal.course.maelstrom.settings import Limits, Settings
-from shoal.engines.search.runs import confirm_by_replay
+from shoal.engines.search.replays import confirm_by_replay
 from shoal.engines.simulator.loop import VirtualClock, VirtualTimeLoop
 from shoal.engines.simulator.loop import run as run_on_virtual_time
 from shoal.node.edge.clock import SystemClock

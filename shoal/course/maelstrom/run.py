@@ -36,7 +36,7 @@ from shoal.course.maelstrom.result import (
     run_log_of,
 )
 from shoal.course.maelstrom.schedules.schedule import CRASH_KINDS
-from shoal.course.maelstrom.script import MaelstromStepExecutor
+from shoal.course.maelstrom.script_player import MaelstromStepExecutor
 from shoal.course.maelstrom.services import start_services
 from shoal.course.maelstrom.settings import REST_S, Settings
 from shoal.course.maelstrom.steps import Halt, Repeat, search_step_of

@@ -18,8 +18,8 @@ from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.course.students import SCRIPT
 from shoal.course.submissions import write_files
-from shoal.engines.simulator.cluster.driver import SimulationDriver
 from shoal.engines.simulator.cluster.engine_sockets import SimulatedEngineApiProxy
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.kernel.folders import chown_to_program_user, prepare_jail_root, remove
 from shoal.engines.simulator.kernel.fork_server import ExecRequest, get_or_start_fork_server
 from shoal.engines.simulator.kernel.processes import JailedProcess

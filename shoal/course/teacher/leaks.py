@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from shoal.course.checks.cluster_checks import initial_cluster_state
 from shoal.course.loading.load import LabFile
 from shoal.course.values import contains_whole_value
-from shoal.engines.simulator.cluster.driver import SimulationDriver
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.testbed import SimulatedTestbed
 
 LOOKS_S = (0.0, 1.3, 2.9, 30.0)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from shoal.engines.choice import EngineChoice
 from shoal.engines.engine import Engine, EngineOptions
 from shoal.engines.guest.archives.images import ImageSources
-from shoal.engines.guest.choice import EngineChoice
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.messages import Variation
 from shoal.engines.guest.shrink import GuestScenarioShrinker, seeds_likely_to_fail_alike

@@ -24,11 +24,11 @@ from shoal.engines.guest.modes import why_no_fast_mode
 from shoal.engines.guest.outcome import recording_from_guest_result, result_of
 from shoal.engines.guest.preparation import PreparedGuestFiles
 from shoal.engines.guest.processor import advice_for_differing_replay
-from shoal.engines.guest.progress import Progress
-from shoal.engines.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
+from shoal.engines.guest.snapshot_cache import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.engines.guest.written_files import keep_written_files
 from shoal.engines.live.compose.runner import read_model
 from shoal.engines.live.refusals import check_scenario_is_playable
+from shoal.engines.progress import Progress
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.pools.process_pool import assign_cpus, play_seeds_on_dask
 from shoal.play.log import Emit, ignore_progress

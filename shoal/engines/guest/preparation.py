@@ -33,9 +33,9 @@ from shoal.engines.guest.kernel.build import find_or_build_kernel, temporary_fil
 from shoal.engines.guest.machine import MEMORY, BootConfig, GuestExitedEarly
 from shoal.engines.guest.messages import Deploy, Play
 from shoal.engines.guest.processor import processor_identity
-from shoal.engines.guest.progress import Progress
 from shoal.engines.live.compose_files import is_project_named_after_folder
 from shoal.engines.live.temporary import required_etcd_member_count
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.interpreter import probe_interpreter
 from shoal.play.deployment import deployment_only_scenario
 from shoal.scenario.files.paths import map_folder_paths

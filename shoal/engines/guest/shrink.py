@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator, Sequence
 from msgspec.structs import replace
 
 from shoal.engines.guest.experiment import Experiment
-from shoal.engines.guest.snapshots import SEED_PERIOD
+from shoal.engines.guest.snapshot_cache import SEED_PERIOD
 from shoal.engines.search.smaller_scenarios import ScenarioShrinker, drop_faults
 from shoal.scenario.results.causes import harm_of, suspects_of
 from shoal.scenario.results.result import Result

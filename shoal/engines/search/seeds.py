@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import replace
 
 from shoal.engines.search.failures import FailureSignature, bug_signature
-from shoal.engines.search.runs import SeededRun
+from shoal.engines.search.replays import SeededRun
 from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
 from shoal.node.model.gaps import Gap

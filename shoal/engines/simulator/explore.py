@@ -11,8 +11,8 @@ import msgspec
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.pools.process_pool import play_seeds, play_seeds_on_dask
 from shoal.engines.search.pools.seed_progress import SeedProgressBoard
+from shoal.engines.search.pools.worker_files import digests_of_folder, find_outdated_file
 from shoal.engines.simulator.play import play_showing_progress
-from shoal.engines.simulator.project_files import digests_of_folder, find_outdated_file
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result

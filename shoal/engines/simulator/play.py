@@ -12,10 +12,10 @@ from functools import cache
 
 import msgspec
 
-from shoal.engines.search.runs import confirm_by_replay
+from shoal.engines.search.replays import confirm_by_replay
 from shoal.engines.simulator import loop
 from shoal.engines.simulator.kernel.runtime import require_jail_support
-from shoal.engines.simulator.messages import ContainerMessageRecorder
+from shoal.engines.simulator.message_recorder import ContainerMessageRecorder
 from shoal.engines.simulator.testbed import SimulatedTestbed, open_simulation
 from shoal.engines.simulator.world import World, WorldListener, rng_for_component
 from shoal.node.interfaces import Channel

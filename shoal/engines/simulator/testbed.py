@@ -5,10 +5,10 @@ from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
-from shoal.engines.simulator.clients import TIMEOUT_S, SimulatedDockerClient
 from shoal.engines.simulator.data_folders import SimulatedDataFolders, data_loss_of
 from shoal.engines.simulator.kernel.disk import DiskFault
 from shoal.engines.simulator.latencies import Timing, latencies_for_seed
+from shoal.engines.simulator.node_requests import TIMEOUT_S, SimulatedDockerClient
 from shoal.engines.simulator.snapshots import SimulationSnapshotter
 from shoal.engines.simulator.task_owner import NO_NODE
 from shoal.engines.simulator.world import World, WorldListener, rng_for_component

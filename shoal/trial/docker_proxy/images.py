@@ -11,7 +11,7 @@ from typing import IO
 from urllib.parse import urlencode
 
 from shoal.docker.compose.names import image_of
-from shoal.engines.live.images.stand_ins import stand_in_for
+from shoal.engines.live.images.imitations import stand_in_for
 from shoal.engines.live.images.wanted import WantedImage
 from shoal.node.api.http import (
     JSON_TYPE,

@@ -23,7 +23,7 @@ from shoal.engines.live.compose.copy_messages import finish_copies
 from shoal.engines.live.compose.runner import ComposeProgressLogger
 from shoal.engines.live.compose_files import locate_project
 from shoal.engines.live.images.hosts import ImageTransferFailed
-from shoal.engines.live.images.stand_ins import has_registry, preferring_original
+from shoal.engines.live.images.imitations import has_registry, preferring_original
 from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.engines.live.images.wanted import used_images
 from shoal.engines.live.interrupts import run_until_interrupt

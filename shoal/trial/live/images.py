@@ -9,7 +9,7 @@ from urllib.parse import quote
 from shoal.cluster.record import cluster_directory_path
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.images.hosts import HostImages
-from shoal.engines.live.images.stand_ins import has_registry
+from shoal.engines.live.images.imitations import has_registry
 from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.engines.live.images.wanted import WantedImage
 from shoal.node.runtime import catalogue

@@ -2,7 +2,7 @@
 
 import re
 
-from shoal.engines.simulator.clients import SimulatedDockerClient
+from shoal.engines.simulator.node_requests import SimulatedDockerClient
 from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane

@@ -7,7 +7,7 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.machine import GuestMachine
 from shoal.engines.guest.messages import Play

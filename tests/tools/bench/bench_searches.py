@@ -28,7 +28,7 @@ POLL_S = 0.5
 PREPARE = """
 import sys
 from pathlib import Path
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.guest.experiment import Experiment
 Experiment(load_scenario_and_choose_engine(Path(sys.argv[1]))[0]).close()
 """

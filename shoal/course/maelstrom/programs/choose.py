@@ -10,8 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from shoal.course.maelstrom.programs import javascript, node_js
-from shoal.course.maelstrom.programs.choice import Language, ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.languages import COMPILERS, build
+from shoal.course.maelstrom.programs.invocation import Language, ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.node.text import TextDecodeError, check_script_encoding, decode_text
 

@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from shoal.course.maelstrom.programs import node_js
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import ProgramStartSpec, StartError
 from shoal.course.maelstrom.settings import Limits
 from shoal.engines.simulator.kernel.folders import prepare_jail_root, remove

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 
 _IMPORT = re.compile(r"""\b(?:require\s*\(|import\s*\(?|from)\s*['"](?:node:)?([^'"\n]+)['"]""")
 _COMMENT = re.compile(r"^\s*(?://.*$|/\*(?s:.*?)\*/)", re.MULTILINE)

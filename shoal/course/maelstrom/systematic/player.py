@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from shoal.course.maelstrom import steps
 from shoal.course.maelstrom.clients import ClientPool, NodeClientAssignment
 from shoal.course.maelstrom.schedules.schedule import FaultKind
-from shoal.course.maelstrom.script import MaelstromStepExecutor
+from shoal.course.maelstrom.script_player import MaelstromStepExecutor
 from shoal.course.maelstrom.systematic.injector import ScheduleInjector
 from shoal.course.maelstrom.workloads.workload import Workload
 from shoal.node.interfaces import Clock

@@ -16,7 +16,7 @@ from pathlib import Path
 from shoal.engines.guest.archives import mounts, system
 from shoal.engines.guest.archives.cpio import CachedArchive, walk_sorted
 from shoal.engines.guest.archives.images import ScenarioImageArchives
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.interpreter import PythonInterpreter
 from shoal.node.builtin_images.layers import cache_key
 from shoal.system.versions import code_digest

@@ -34,11 +34,10 @@ from shoal.engines.guest.inputs import RunInputHash, sha256_of_values
 from shoal.engines.guest.kernel.build import temporary_file_in_cache
 from shoal.engines.guest.machine import BootConfig, GuestMachine
 from shoal.engines.guest.messages import LAYERS, SAVED, Data, Image, Unpack
-from shoal.engines.guest.progress import Progress
 from shoal.engines.live.compose.runner import build_images
 from shoal.engines.live.images.copies import layer_stores_folder
 from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
-from shoal.engines.live.images.stand_ins import (
+from shoal.engines.live.images.imitations import (
     describe_stand_in,
     has_registry,
     stand_in_for,
@@ -46,6 +45,7 @@ from shoal.engines.live.images.stand_ins import (
 )
 from shoal.engines.live.images.supply import ImageSupplier
 from shoal.engines.live.images.wanted import WantedImage, is_built_in_image, is_wanted, used_images
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.layers import build_folder_once
 from shoal.node.model.image import parse_image_document
 from shoal.node.model.reference import parse_image_reference

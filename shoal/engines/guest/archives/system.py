@@ -19,7 +19,7 @@ from shoal.cluster.live import compose_binary, etcd_binary
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
 from shoal.engines.guest.kernel.build import CACHE
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images import programs
 from shoal.node.builtin_images.layers import cache_key, delete_unused_cache_entries, file_version
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import IO
 
 from shoal.engines.guest.kernel.source import OTHERS, KernelSource, read_kernel_source_version
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.layers import build_folder_once
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Failed, Unavailable

@@ -11,7 +11,7 @@ import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.commands import output_of
 from shoal.node.errors import Failed, InvalidParameter, Unavailable
 from shoal.system.advice.packages import install_command

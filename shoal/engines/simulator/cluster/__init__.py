@@ -4,5 +4,5 @@ The docker command connects to the unix sockets of engine_sockets.py, and `shoal
 grpc_services.py. Their requests become inputs to the simulation. recording.py logs the inputs, so that a
 replay can restore the same state.
 
-Start reading at simulation.py. driver.py advances its time, and supervisor.py is the process around it all.
+Start reading at simulation.py. pacing.py advances its time, and supervisor.py is the process around it all.
 """

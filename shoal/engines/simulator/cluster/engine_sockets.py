@@ -5,13 +5,13 @@ from collections.abc import AsyncGenerator
 from dataclasses import replace
 from pathlib import Path
 
-from shoal.engines.simulator.cluster.driver import SimulationDriver
 from shoal.engines.simulator.cluster.exchange import (
     POLL_S,
     Output,
     StreamControlSignal,
     response_shows_converging_service,
 )
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.cluster.recording import (
     RECORDING_BYTES_MAX,
     Ask,

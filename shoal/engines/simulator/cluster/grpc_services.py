@@ -6,7 +6,7 @@ from typing import Any
 
 import grpc
 
-from shoal.engines.simulator.cluster.driver import SimulationDriver
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.cluster.recording import Heal, Inject
 from shoal.engines.simulator.loop import VirtualClock
 from shoal.node.agent import Agent

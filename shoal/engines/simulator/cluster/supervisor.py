@@ -35,7 +35,6 @@ from shoal.cluster.record import (
 )
 from shoal.cluster.wrong_host import WrongHostHintMiddleware
 from shoal.engines.simulator.cluster import grpc_services, recording
-from shoal.engines.simulator.cluster.driver import SimulationDriver
 from shoal.engines.simulator.cluster.engine_sockets import SimulatedEngineApiProxy
 from shoal.engines.simulator.cluster.lifecycle import (
     SAVED_MAX,
@@ -44,6 +43,7 @@ from shoal.engines.simulator.cluster.lifecycle import (
     checkpoint_path,
     is_automatic,
 )
+from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.edge.sockets import unix_socket
 from shoal.node.edge.telemetry.event_log import TelemetryEventLogger

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from shoal.course.guest.packages import write_reporters
-from shoal.course.image import results
+from shoal.course.image import verdicts_of_tests
 from shoal.course.image.guarded_copies import guarded_copy
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 from shoal.course.submissions import write_files
@@ -135,7 +135,7 @@ def run(tmp_path: Path, arguments, tests: str, submitted: dict[str, str], *, is_
         SUBMITTED_VARIABLE: str(hidden / "submitted"),
     }
     done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, check=False)
-    record = results.TestRecord()
+    record = verdicts_of_tests.TestRecord()
     for line in map(json.loads, (hidden / "reports").read_text().splitlines()):
         record.record(line["event"], line["test"], line["message"], 0.0)
     return {name.rpartition(".")[2]: case.outcome for name, case in record.cases.items()}, done.returncode

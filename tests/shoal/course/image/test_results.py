@@ -14,7 +14,7 @@ import pytest
 
 from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest.packages import write_reporters
-from shoal.course.image import results
+from shoal.course.image import verdicts_of_tests
 from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE, describe_error
 from shoal.course.image.teacher_command import _deaths_around
@@ -106,14 +106,14 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
     }
     done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, capture_output=True)
     assert done.returncode != -signal.SIGUSR1
-    record = results.TestRecord()
+    record = verdicts_of_tests.TestRecord()
     for line in map(msgspec.json.decode, reports.read_text().splitlines()):
         record.record(line["event"], line["test"], line["message"], 0.0)
     return list(record.cases.values()), done.returncode
 
 
 def result_of(key: str, cases) -> tuple[str, str]:
-    verdict = results.verdict_for_test(key, cases, "")
+    verdict = verdicts_of_tests.verdict_for_test(key, cases, "")
     return verdict.word, " ".join([*(finding.sentence for finding in verdict.findings), *verdict.undecided])
 
 
@@ -155,7 +155,7 @@ def test_a_mistake_that_keeps_the_tests_from_loading_fails_them(client, word, ru
 
 
 def test_a_test_that_fails_once_has_failed() -> None:
-    record = results.TestRecord()
+    record = verdicts_of_tests.TestRecord()
     for event in ("start", "fail", "end", "start", "end"):
         record.record(event, "kv.test_put", "first" if event == "fail" else "", 0.0)
     assert result_of("test_put", list(record.cases.values())) == ("failed", "first")
@@ -179,7 +179,7 @@ def test_submitted_files_that_would_take_the_place_of_the_tests_are_removed() ->
 
 
 def test_a_set_up_that_hangs_fails_only_its_class() -> None:
-    record = results.TestRecord()
+    record = verdicts_of_tests.TestRecord()
     for name in ("kv.A.test_put", "kv.A.test_get", "kv.B.test_view"):
         record.record("plan", name, "", 0.0)
     record.fail_current_tests("too long")
@@ -211,5 +211,5 @@ def test_a_failed_test_shows_the_server_that_has_died_during_its_request(exited_
     collector = ContainerOutputCollector(1.0)
     for event in (Named("web", "web"), Started("web", 0), Ended("web", exited_at, 7, is_stopped=False)):
         collector.record_event("node-1", event)
-    case = results.TestCase("test_put", "failed", began=1, ended=2)
+    case = verdicts_of_tests.TestCase("test_put", "failed", began=1, ended=2)
     assert bool(_deaths_around(case, find_deaths(collector.read(0, 9)))) == is_shown

@@ -12,7 +12,7 @@ from shoal.course.guest.local_sources import local_pip_environment
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from tests.shoal.course.image.wheels import write_wheel
 
 QUIET = Progress(log=lambda _: None)

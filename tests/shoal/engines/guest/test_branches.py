@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.guest.experiment import Experiment
 from tests.shoal.engines.guest.processes import command_of, descendants, until
 from tests.shoal.engines.guest.scenarios import SMALL

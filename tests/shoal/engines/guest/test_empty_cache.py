@@ -8,7 +8,7 @@ import pytest
 
 from shoal.engines.guest.kernel import build
 from shoal.engines.guest.kernel.source import KernelSource
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.builtin_images.layers import build_folder_once
 from shoal.node.errors import Failed
 from shoal.system.machine.cache import cache_folder

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.kernel.build import CACHE
 from shoal.engines.guest.kernel.source import DISTRIBUTION, VARIABLE, KernelSource
 from shoal.engines.guest.modes import JailMethod
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from tests.shoal.engines.guest.processes import command_of, descendants, until
 from tests.shoal.engines.guest.scenarios import SMALL
 from tests.support.session import build_guest_kernel

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoal.engines.guest import snapshots
+from shoal.engines.guest import snapshot_cache
 from shoal.engines.guest.shrink import seeds_likely_to_fail_alike
-from shoal.engines.guest.snapshots import (
+from shoal.engines.guest.snapshot_cache import (
     SnapshotCache,
     SnapshotKey,
     boot_seed_for,
@@ -32,8 +32,8 @@ class FakeMachine:
 
 @pytest.fixture
 def cache(monkeypatch):
-    monkeypatch.setattr(snapshots, "GuestMachine", FakeMachine)
-    monkeypatch.setattr(snapshots, "max_snapshots_fitting_in_memory", lambda _: 2)
+    monkeypatch.setattr(snapshot_cache, "GuestMachine", FakeMachine)
+    monkeypatch.setattr(snapshot_cache, "max_snapshots_fitting_in_memory", lambda _: 2)
     yield (made := SnapshotCache())
     made.stop_idle_guests_of(None)
 
@@ -79,7 +79,7 @@ def test_an_interrupted_guest_is_not_used_again(cache):
 
 
 def test_an_idle_snapshot_expires(cache, monkeypatch):
-    monkeypatch.setattr(snapshots, "IDLE_S", 0)
+    monkeypatch.setattr(snapshot_cache, "IDLE_S", 0)
     machine = used(cache, 1)
     until(lambda: not machine.is_running)
 

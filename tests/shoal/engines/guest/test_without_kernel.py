@@ -11,7 +11,7 @@ import pytest
 from shoal.engines.guest.archives import mounts
 from shoal.engines.guest.kernel import build, source
 from shoal.engines.guest.machine import MEMORY, resource_limit_from_environment
-from shoal.engines.guest.progress import Progress
+from shoal.engines.progress import Progress
 from shoal.node.errors import NodeError
 from shoal.scenario.files.load import parse
 from shoal.trial.report.saved_files import FILES_FOLDER

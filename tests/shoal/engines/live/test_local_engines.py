@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from shoal.engines.guest.choice import load_scenario_and_choose_engine
+from shoal.engines.choice import load_scenario_and_choose_engine
 from shoal.engines.live.images.builds import needs_of_build
 from shoal.engines.live.images.copies import ImageCopier
 from shoal.engines.live.images.local_engines import LocalEngineError, LocalEngines

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from shoal.cli import terminal
 from shoal.cli.main import shoal
-from shoal.cli.seeds import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import SeedSearchRequest, search_for_failures
 from shoal.cluster import lifecycle
 from shoal.engines.search.seeds import GROUPS_MAX, SearchOptions, SeedSearch
 from shoal.judge.verdict import Finding, Verdict

@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.jails import APP, NodeJailManager
 from shoal.course.maelstrom.programs.launcher import (
     ProgramStartSpec,

@@ -15,7 +15,6 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.builder import (
     BuildError,
     CompilerRunner,
@@ -23,6 +22,7 @@ from shoal.course.maelstrom.programs.compiled.builder import (
     find_command,
     parse_first_version,
 )
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.engines.simulator.kernel.folders import chown_to_program_user
 from shoal.system.advice.packages import python_install_command

@@ -9,7 +9,6 @@ import re
 import zipfile
 from pathlib import Path
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.builder import (
     BuildError,
     CompilerRunner,
@@ -18,6 +17,7 @@ from shoal.course.maelstrom.programs.compiled.builder import (
     parse_first_version,
 )
 from shoal.course.maelstrom.programs.compiled.class_files import ClassFile, Member
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.system.advice.packages import install_command
 

@@ -9,9 +9,9 @@ from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
 from pathlib import Path
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled import go, java, rust
 from shoal.course.maelstrom.programs.compiled.builder import BuildError, CompilerRunner
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.jails import program_folder_for_jail
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.node.text import TextDecodeError, check_utf8, decode_text

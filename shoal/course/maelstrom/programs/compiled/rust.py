@@ -9,13 +9,13 @@ import shutil
 import struct
 from pathlib import Path
 
-from shoal.course.maelstrom.programs.choice import ProgramInvocation
 from shoal.course.maelstrom.programs.compiled.builder import (
     CompilerRunner,
     command_output,
     find_command,
     parse_first_version,
 )
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.jails import ENVIRONMENT
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.system.advice.packages import install_command

@@ -14,7 +14,7 @@ lazy from msgspec.structs import replace
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.seed_ranges import SEEDS_MAX, is_seed_count, parse_seeds
 from shoal.cli.terminal import StatusLine, print_stderr_line
-lazy from shoal.engines.search.runs import SeededRun
+lazy from shoal.engines.search.replays import SeededRun
 lazy from shoal.engines.search.seeds import SearchOptions, SeedSearch, format_runs_per_hour
 lazy from shoal.scenario.schema.model import Scenario
 lazy from shoal.scenario.validation.problems import acceptance_problems

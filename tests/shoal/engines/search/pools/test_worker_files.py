@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.engines.simulator.project_files import digests_of_folder, find_outdated_file
+from shoal.engines.search.pools.worker_files import digests_of_folder, find_outdated_file
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 import shoal
 from shoal.cluster.record import NODES_MAX
-from shoal.engines.guest.choice import choose_engine
+from shoal.engines.choice import choose_engine
 from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import parse
 from shoal.scenario.validation.needs import REAL_NODES_MAX
