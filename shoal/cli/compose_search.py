@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import scenario_report
 from shoal.cli.terminal import print_stderr_line, set_status_line
-from shoal.engines.live.compose.runner import project_env_var_assignments, read_model
+from shoal.docker.compose.program.reading import project_env_var_assignments, read_model
+from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.node.keeper.disk.requests import DEVICE as FUSE_DEVICE
 from shoal.node.model.gaps import Gap
 from shoal.play.survey.derivation import derive_scenario, describe_survey
@@ -66,7 +67,9 @@ class ProjectSurvey:
 
         Raises ScenarioError if it has no known store, and what ``survey`` raises.
         """
-        scenario = resolve_references(self._bare_scenario, {}, self._beside("yaml"), read_model=read_model)
+        scenario = resolve_references(
+            self._bare_scenario, {}, self._beside("yaml"), projects=ComposeReader(read_model)
+        )
         print_stderr_line(f"Starting {self.project} to see which stores it runs")
         self._result = result = self.survey(scenario)
         set_status_line("")

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from shoal.cluster.engine_client import (
+from shoal.cluster.node_containers import (
     container_name_from_list_entry,
     list_node_containers,
     task_and_service_names,

@@ -12,18 +12,13 @@ from pathlib import Path
 from typing import Literal
 
 from shoal.cluster.address_blocks import reserve_address_block
-from shoal.cluster.live import compose_binary, downloads, etcd_binary, fast_path
-from shoal.cluster.live.program_versions import (
-    ProgramVersionUnknown,
-    format_version,
-    parse_version,
-    read_program_version,
-    read_program_version_text,
-)
+from shoal.cluster.live import etcd_binary, fast_path
 from shoal.cluster.record import ClusterError, home, make_private_directory
 from shoal.course.maelstrom.programs import node_js
 from shoal.course.maelstrom.programs.compiled import go, java, rust
 from shoal.course.maelstrom.programs.launcher import StartError
+from shoal.docker import downloads
+from shoal.docker.compose.program import compose_binary
 from shoal.engines.guest.kernel.build import check_kernel_can_be_built, kernel_cache_entry
 from shoal.engines.guest.kernel.source import KernelSource
 from shoal.engines.guest.modes import why_no_fast_mode
@@ -45,6 +40,13 @@ from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.system.linux.root_advice import is_in_image
 from shoal.system.machine.architecture import why_no_guest_kernel
 from shoal.system.machine.installation import manual_page
+from shoal.system.machine.program_versions import (
+    ProgramVersionUnknown,
+    format_version,
+    parse_version,
+    read_program_version,
+    read_program_version_text,
+)
 
 DOCKER_MIN = 20, 10
 CRUN_TESTED, CRUN_COMPLETE = (0, 17), (1, 8)

@@ -27,14 +27,13 @@ from shoal.cli.output import (
     warn_of_slow_path,
 )
 from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE_OR_SITE, SPAN, TIME
-from shoal.cluster.engine_client import (
-    EngineApiError,
-    EngineClient,
+from shoal.cluster.node_containers import (
     container_name_from_list_entry,
     list_node_containers,
     task_and_service_names,
 )
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes

@@ -3,14 +3,13 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from shoal.cluster.engine_client import (
-    EngineApiError,
-    EngineClient,
+from shoal.cluster.node_containers import (
     container_name_from_list_entry,
     list_node_containers,
     task_and_service_names,
 )
 from shoal.cluster.record import NodeEntry
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.kinds import Plane
 from shoal.node.config import DATA_PORT

@@ -15,7 +15,7 @@ from shoal.cli.search_options import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
-from shoal.engines.live.compose.runner import project_env_var_assignments
+from shoal.docker.compose.program.reading import project_env_var_assignments
 from shoal.engines.live.folder_copies import copy_data_folders
 from shoal.engines.live.play import play
 from shoal.engines.live.testbed import LiveTestbed

@@ -22,8 +22,8 @@ from shoal.cluster.capture.paths import PathBuilder
 from shoal.cluster.capture.probe import PING_BYTES, Probe, address_resolution, describe_unanswered_arp
 from shoal.cluster.capture.reasons import explain_hop
 from shoal.cluster.connections import connect_node
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane

@@ -11,7 +11,7 @@ from shoal.node.model.times import parse_duration
 from shoal.node.settings import parse_size_in_bytes
 from shoal.scenario.schema import values
 from shoal.system.advice.suggestions import DEFAULT_CLUSTER
-lazy from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
+lazy from shoal.cluster.node_containers import container_name_from_list_entry, list_node_containers
 
 
 class QuantityParam(click.ParamType[Any]):

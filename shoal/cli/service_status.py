@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 
 COLUMNS = ("SERVICE", "MODE", "RUNNING", "IMAGE", "TASKS ON", "UPDATE")
 _RUNNING = '{"desired-state":["running"]}'

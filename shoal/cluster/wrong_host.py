@@ -5,7 +5,7 @@ import json
 import re
 from dataclasses import dataclass, replace
 
-from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
+from shoal.cluster.node_containers import container_name_from_list_entry, list_node_containers
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.http.engine_server import Application

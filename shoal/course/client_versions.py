@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from shoal.cluster.live.program_versions import (
+from shoal.system.machine.program_versions import (
     ProgramVersionUnknown,
     Version,
     format_version,

@@ -8,10 +8,10 @@ from collections.abc import Callable, Collection, Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from shoal.cluster.live import compose_binary
 from shoal.course.client_versions import describe_outdated_clients, needed_version
 from shoal.course.lab import LabError
 from shoal.course.students import SCRIPT
+from shoal.docker.compose.program import compose_binary
 from shoal.system.advice.packages import install_command
 
 PRELUDE = Path(__file__).with_name("prelude.sh")

@@ -12,8 +12,9 @@ from shoal.scenario.files.node_settings import MIRROR, has_internet, permitted_s
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
 from shoal.system.machine.architecture import why_no_guest_kernel
-lazy from shoal.engines.live.compose.runner import read_model
-lazy from shoal.engines.live.images.local_engines import LocalEngines
+lazy from shoal.docker.compose.program.reading import read_model
+lazy from shoal.docker.compose.scenario_project import ComposeReader
+lazy from shoal.docker.local_engines import LocalEngines
 lazy from shoal.engines.live.images.wanted import wanted_images
 
 
@@ -76,7 +77,7 @@ def load_scenario_and_choose_engine(
             choice = offline
     if not choice.is_guest:
         return resolve_references(scenario, positions, file, simulated=True), choice
-    return resolve_references(scenario, positions, file, read_model=_read_model), choice
+    return resolve_references(scenario, positions, file, projects=ComposeReader(_read_model)), choice
 
 
 def require_engine(scenario: Scenario, choice: EngineChoice, live: str) -> None:

@@ -16,8 +16,8 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.system.advice import borrowed_packages
 lazy from shoal.cluster.record import load
-lazy from shoal.engines.live.compose_files import run_compose_config
-lazy from shoal.engines.live.images.builds import needs_of_build
+lazy from shoal.docker.compose.program.builds import needs_of_build
+lazy from shoal.docker.compose.program.project_files import run_compose_config
 
 CACHED_MAX = 256
 

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.set_up import StartProject, run_setup_commands, set_up
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.play.checks.convergence import SwarmRecoveryCheck
 from shoal.play.ready_clients.preparation import prepare_stores
 from shoal.scenario.schema.model import Scenario

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from shoal.databases.catalog import HTTP
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.gaps import Gap
 from shoal.play.faults.spared_files import SparedFiles
 from shoal.play.workload.traffic import BackgroundTrafficRunner

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from decimal import Decimal
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import (
     COMMAND_S,
     DEFAULT_TIMEOUT,
@@ -19,6 +18,7 @@ from shoal.docker.deployment.commands import (
     last_line,
     output_tail,
 )
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.api.frames import demultiplex_text
 from shoal.node.runtime.console import LOST
 from shoal.play.checks.expectations import RETRY_S

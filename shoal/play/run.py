@@ -12,7 +12,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from shoal.docker.compose.outages import ContainerOutageRecorder
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.play.background import BackgroundStepRunner

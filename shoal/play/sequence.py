@@ -4,9 +4,9 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import COMMAND_S
 from shoal.docker.deployment.set_up import run_setup_commands, set_up
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.verdict import Verdict
 from shoal.play.background import is_background_step
 from shoal.play.checks.expectations import FailedProbe

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
-from shoal.docker.deployment.client import DockerClient, error_message, is_success_or_unchanged
 from shoal.docker.deployment.swarm_client import SwarmClient
+from shoal.docker.deployment.tracker import DockerClient, error_message, is_success_or_unchanged
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.play.checks.expectations import ExpectStepChecker

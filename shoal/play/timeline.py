@@ -11,8 +11,8 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from shoal.docker.compose.replicas import unaffected_replica_notes
-from shoal.docker.deployment.client import is_restarting
 from shoal.docker.deployment.set_up import StartProject
+from shoal.docker.deployment.tracker import is_restarting
 from shoal.play.background import is_background_step
 from shoal.play.checks.idle_faults import RANDOM_FAULTS_ACT
 from shoal.play.checks.invariants.invariant import SETTLE_S

@@ -4,8 +4,8 @@ import shlex
 from functools import partial
 from typing import Any
 
-from shoal.docker.deployment.client import PATHS
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.tracker import PATHS
 from shoal.play.checks.convergence import MAY_NOT_PING, NO_PING
 from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, StartStep
 from shoal.scenario.schema.values import Seconds

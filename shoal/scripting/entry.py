@@ -14,10 +14,11 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
+from shoal.docker.compose.program.reading import read_model
+from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.engines.choice import load_scenario_and_choose_engine, require_engine
 from shoal.engines.creation import create_engine
 from shoal.engines.engine import EngineOptions
-from shoal.engines.live.compose.runner import read_model
 from shoal.engines.live.play import play as play_live
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.python_warning import ScriptWarner
@@ -239,7 +240,7 @@ def play(
     if live and guest:
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
-        read = load(Path(scenario), allow_local=allow_local, read_model=read_model)
+        read = load(Path(scenario), allow_local=allow_local, projects=ComposeReader(read_model))
         ScriptWarner(read.settings).look_at(read)
         if read.finding is None:
             return play_past_accepted_failures(

@@ -16,8 +16,8 @@ from typing import Any
 import msgspec
 
 from shoal.docker.compose.replicas import expand_replicas_in_step, replicas_of
-from shoal.docker.deployment.client import error_message, ok
 from shoal.docker.deployment.commands import NO_RESULT
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.python_warning import ScriptWarner
 from shoal.engines.simulator.kernel.runtime import require_jail_support
 from shoal.judge.verdict import Undecided, Verdict

@@ -4,10 +4,11 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.replicas import expand_replica_names, replicas_of
 from shoal.docker.deployment.set_up import set_up
-from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner, read_model
+from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
 from shoal.play.ready_clients.preparation import prepare_stores

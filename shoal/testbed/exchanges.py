@@ -7,6 +7,7 @@ node-3: probe -> nobody answered: a fault cuts it off
 
 from collections import deque
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 import msgspec
 
@@ -22,7 +23,6 @@ from shoal.kvstore.store import (
 )
 from shoal.node.model.ids import SHORT_LENGTH, short
 from shoal.node.state import keys
-from shoal.play.checks.invariants.invariant import StoreTransactionRecord
 from shoal.scenario.results.result import Line
 
 KEPT = 30
@@ -31,6 +31,23 @@ KEYS_SHOWN = 12
 SLOW_S = 0.05
 """An exchange that takes at least this long is shown with its duration."""
 SWARM, OWN = "swarm store", "own store"
+
+
+@dataclass(frozen=True, slots=True)
+class StoreTransactionRecord:
+    """One transaction of one client. Times are seconds since the start.
+
+    ``succeeded`` is True if the transaction was applied, and False if it was refused and changed nothing. It
+    is None if no answer came: then the transaction may have been applied at any time after its start.
+    """
+
+    client: str
+    store: str
+    """The store of the transaction: "swarm", or the name of the node that owns a local store."""
+    start: float
+    end: float
+    transaction: Transaction
+    succeeded: bool | None
 
 
 class NodeRequestRecord(msgspec.Struct, frozen=True):

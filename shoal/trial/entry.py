@@ -7,11 +7,9 @@ from pathlib import Path
 
 from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError
-from shoal.engines.live.compose.runner import (
-    ComposeProgressLogger,
-    project_env_var_assignments,
-)
-from shoal.engines.live.compose_files import find_compose_files, locate_project
+from shoal.docker.compose.program.project_files import find_compose_files, locate_project
+from shoal.docker.compose.program.reading import project_env_var_assignments
+from shoal.engines.live.compose.runner import ComposeProgressLogger
 from shoal.engines.python_warning import warn_in_command
 from shoal.testbed.interface import Unsupported
 from shoal.trial.live.discovery import find_project

@@ -15,7 +15,7 @@ from typing import Annotated
 import msgspec
 from aiohttp import WSMsgType, web
 
-from shoal.cluster.engine_client import environment_without_own_engine
+from shoal.docker.environment import environment_without_own_engine
 from shoal.node.config import NodeConfig
 from shoal.node.edge.oci.streams import read_pipe_chunks, write_input
 from shoal.system.decoding import prepared

@@ -3,8 +3,8 @@
 import time
 from dataclasses import dataclass
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.support.waiting import TIMEOUT_S
 
 

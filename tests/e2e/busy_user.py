@@ -8,7 +8,7 @@ import threading
 from collections import Counter
 from pathlib import Path
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 ROUTES = {

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from tests.support.imitations import without_imitation_warning
 from tests.support.waiting import TIMEOUT_S
 

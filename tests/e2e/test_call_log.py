@@ -7,8 +7,8 @@ import pytest
 
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.follower import CallFollower
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.set_up import set_up
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.live.play import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.scenario.files.load import parse

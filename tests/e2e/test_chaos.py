@@ -13,8 +13,8 @@ from click.shell_completion import ShellComplete
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal as command
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
+from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import TIMEOUT_S

@@ -13,12 +13,12 @@ import pytest
 
 import shoal as api
 from shoal.cluster import lifecycle
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.hosts import protocol
 from shoal.cluster.hosts.host import open_host
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.processes import send_signal, wait_for_exit
 from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from shoal.engines.live.play import play
 from shoal.scenario.files.load import load
 from shoal.testbed.interface import Unsupported

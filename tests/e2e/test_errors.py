@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.e2e.conftest import Docker
 from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S

@@ -9,8 +9,8 @@ import pytest
 
 import shoal
 from shoal.cluster import lifecycle
+from shoal.docker.compose.program.warnings import parse_compose_warnings
 from shoal.engines.live.compose.runner import ComposeWarning
-from shoal.engines.live.compose.warnings import parse_compose_warnings
 from shoal.engines.live.play import play
 from shoal.node.edge.telemetry.output_journal import JOURNALS
 from shoal.scenario.files.load import parse

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.cluster.engine_client import EngineClient
+from shoal.docker.api.client import EngineClient
 from tests.support.waiting import wait_until
 
 

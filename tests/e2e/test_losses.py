@@ -11,11 +11,11 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal as cli
 from shoal.cluster.connections import etcdctl_path_and_environment
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, restart, start
 from shoal.cluster.processes import wait_for_exit
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd_data import data_directory_version
-from shoal.cluster.live.program_versions import read_program_version
 from shoal.cluster.record import require_running_cluster
+from shoal.system.machine.program_versions import read_program_version
 from tests.support import debian
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.waiting import wait_until

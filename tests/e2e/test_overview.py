@@ -7,8 +7,8 @@ import pytest
 from click.testing import CliRunner, Result
 
 from shoal.cli.main import shoal
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.record import Cluster
+from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
 from tests.support.waiting import wait_until
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.processes import find_cluster_processes, is_stopped_by_signal, send_signal
 from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from shoal.engines.live import play as live
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.simulator import play as simulated

@@ -15,8 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.record import cluster_directory_path
+from shoal.docker.api.client import EngineApiError
 from tests.e2e.busy_user import BusyUser
 from tests.support.crashes import crash, shut_down
 from tests.support.waiting import wait_until

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.health import describe_failed_processes
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, restart, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from tests.support.waiting import TIMEOUT_S, wait_until
 

@@ -4,7 +4,9 @@ import pytest
 
 import shoal
 from shoal.cluster import lifecycle
-from shoal.engines.live.compose.runner import ComposeWarning, read_model
+from shoal.docker.compose.program.reading import read_model
+from shoal.docker.compose.scenario_project import ComposeReader
+from shoal.engines.live.compose.runner import ComposeWarning
 from shoal.engines.live.play import play
 from shoal.scenario.files.load import load, parse
 from tests.support.spread_project import write_spread_project
@@ -23,7 +25,9 @@ def own(lab_home):
 
 def test_a_scenario_keeps_the_project_whole_and_restores_the_cluster(own, tmp_path):
     log = []
-    result = play(load(write_spread_project(tmp_path), read_model=read_model), NAME, log=log.append)
+    result = play(
+        load(write_spread_project(tmp_path), projects=ComposeReader(read_model)), NAME, log=log.append
+    )
     assert result.verdict, str(result.verdict)
     assert "the volume certs is shared storage" in str(result.notes)
     for warning in ("OomScoreAdj discarded", "the log driver loki", "the external volume outer"):

@@ -10,11 +10,11 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.engines.live import play
 from shoal.scenario.files.load import parse
 from tests.support.waiting import TIMEOUT_S, wait_until

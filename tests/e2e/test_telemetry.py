@@ -15,12 +15,12 @@ from typing import Any
 import pytest
 import yaml
 
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from tests.support.real_broker import RealBroker
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal

@@ -22,8 +22,8 @@ from shoal.cli.packet_trace import (
 from shoal.cli.trace_text import format_path, warnings_about
 from shoal.cluster.capture.connection import begins_connection
 from shoal.cluster.capture.probe import Probe
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import EngineClient
 from shoal.node.model.address import parse_ip
 from shoal.node.wire import show, tcp
 from shoal.node.wire.tcp_head import peek_tcp_header

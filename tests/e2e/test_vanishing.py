@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.record import Cluster
+from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S, wait_until
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.node.builtin_images.machine import PROGRAM_FOLDERS
 from tests.e2e.conftest import Docker
 

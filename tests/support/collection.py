@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from hypothesis import given, settings, strategies
 
-from shoal.cluster.live.program_versions import read_program_version
+from shoal.system.machine.program_versions import read_program_version
 
 DOCKER_VERSION = 28
 OLD_DOCKER = f"install docker-ce-cli {DOCKER_VERSION} or newer"

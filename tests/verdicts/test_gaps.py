@@ -9,7 +9,7 @@ from contextlib import suppress
 import pytest
 
 import shoal
-from shoal.engines.live.compose_files import compose_command
+from shoal.docker.compose.program.project_files import compose_command
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.model.gaps import GAPS_MAX, Gap, GapLog
 from shoal.scenario.results.gaps import verdict_despite

@@ -10,7 +10,7 @@ import pytest
 
 import shoal
 from shoal.cluster.record import Cluster, NodeEntry
-from shoal.engines.live.compose import runner
+from shoal.docker.compose.program.reading import project_env_var_assignments
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from shoal.engines.simulator.play import play
 from shoal.judge import Verdict
@@ -140,7 +140,7 @@ def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypa
     given = {"APP_TAG": "a b", "PLAIN": "1", "DB_PASSWORD": "x", "DB": "pg://u:x@db", "COMPOSE_PROFILES": "p"}
     for name, value in given.items():
         monkeypatch.setenv(name, value)
-    assert runner.project_env_var_assignments(file) == [
+    assert project_env_var_assignments(file) == [
         'APP_TAG="$APP_TAG"',
         "COMPOSE_PROFILES=p",
         'DB="$DB"',

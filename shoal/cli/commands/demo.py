@@ -9,12 +9,12 @@ import click
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.tour.guide import Tour, TourEnded
 from shoal.cli.tour.scenes import SCENES
-from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
+from shoal.docker.api.client import EngineApiError
 from shoal.system.advice.suggestions import (
     DEFAULT_CLUSTER,
     docker_env_command,

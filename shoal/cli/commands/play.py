@@ -21,7 +21,8 @@ lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.live_runs import LiveScenarioRunner
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.terminal import StatusLine
-lazy from shoal.engines.live.compose.runner import read_model
+lazy from shoal.docker.compose.program.reading import read_model
+lazy from shoal.docker.compose.scenario_project import ComposeReader
 lazy from shoal.engines.live.play import play
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.scenario.files.compose_files import is_compose_project
@@ -83,7 +84,7 @@ def command(
             if isinstance(derived := survey.scenario_file_or_exit_code(writer), int):
                 return derived
             file, gaps_of = derived, survey.gaps_of
-        scenario = load(file, allow_local=options["allow_local"], read_model=read_model)
+        scenario = load(file, allow_local=options["allow_local"], projects=ComposeReader(read_model))
         scenario = with_accepted_ids(scenario, options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         warn_in_command(scenario, file, name)

@@ -6,7 +6,7 @@ from typing import Any
 import click
 
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
-from shoal.cluster.engine_client import (
+from shoal.cluster.node_containers import (
     container_name_from_list_entry,
     list_node_containers,
     task_and_service_names,

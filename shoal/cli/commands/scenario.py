@@ -9,13 +9,13 @@ import click
 
 from shoal.cli.output import CommandGroup, json_option, print_error, print_json, print_next_step, print_table
 from shoal.system.advice.suggestions import suggested_command
+lazy from shoal.docker.compose.program.reading import InvalidComposeProject, read_model
+lazy from shoal.docker.compose.scenario_project import ComposeReader, read_project_with_default_variables
 lazy from shoal.docker.compose.servers import ready_client_suggestions
-lazy from shoal.engines.live.compose.runner import InvalidComposeProject, read_model
 lazy from shoal.play.checks.invariants.catalogue import KINDS
 lazy from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
 lazy from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
 lazy from shoal.scenario.files.node_settings import setting_notices
-lazy from shoal.scenario.files.projects import read_project_with_default_variables
 lazy from shoal.scenario.schema.json_schema import schema as described
 lazy from shoal.scenario.schema.model import Scenario
 lazy from shoal.testbed.interface import Unsupported
@@ -67,7 +67,7 @@ def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
     """
     try:
         scenario, positions = read_file(file, quiet=True, allow_local=True, read_model=read_model)
-        scenario = resolve_references(scenario, positions, file, read_model=read_model)
+        scenario = resolve_references(scenario, positions, file, projects=ComposeReader(read_model))
         project = read_project_with_default_variables(scenario, read_model) if scenario.compose else None
     except InvalidComposeProject as error:
         raise ScenarioError(f"{file}: {error}") from None

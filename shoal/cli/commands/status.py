@@ -19,8 +19,8 @@ from shoal.cli.output import (
     print_next_step,
     print_table,
 )
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.node.model.network import lan_address6
 from shoal.system.advice.suggestions import docker_env_command, suggested_command
 lazy from shoal.cli.node_status import node_statuses, query_statuses

@@ -6,8 +6,8 @@ import msgspec
 from shoal.cli.node_calls import call_node
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.system.advice.suggestions import suggested_command
 
 

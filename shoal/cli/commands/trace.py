@@ -12,7 +12,7 @@ from shoal.cli.packet_trace import trace
 from shoal.cli.parameter_types import NODE
 from shoal.cli.trace_text import format_path, warnings_about, wrap_to_width
 from shoal.cluster.capture.hops import Hop
-from shoal.cluster.engine_client import list_node_containers, resolve_container_names
+from shoal.cluster.node_containers import list_node_containers, resolve_container_names
 from shoal.cluster.record import require_running_cluster
 from shoal.system.advice.suggestions import suggested_command
 

@@ -11,9 +11,9 @@ import click
 
 from shoal.cli.terminal import set_status_line, styled
 from shoal.cli.trace_text import wrap_to_width
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import Cluster, cluster_directory_path
+from shoal.docker.api.client import EngineClient
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.machine import timeouts
 

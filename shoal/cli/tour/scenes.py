@@ -14,9 +14,9 @@ from shoal.cli.tour.ports import show_published_port
 from shoal.cli.tour.service import show_routing_mesh
 from shoal.cli.trace_text import format_path
 from shoal.cluster.connections import etcdctl_path_and_environment
-from shoal.cluster.engine_client import TIMED_OUT, EngineApiError
 from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.docker.api.client import TIMED_OUT, EngineApiError
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane

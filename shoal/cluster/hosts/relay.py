@@ -13,9 +13,9 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
-from shoal.cluster.engine_client import NOT_RELAYED
 from shoal.cluster.hosts import protocol
 from shoal.cluster.record import ClusterError, NodeEntry, operator_certificates
+from shoal.docker.api.client import NOT_RELAYED
 from shoal.node.api.http import json_bytes
 from shoal.node.edge.tls.transport import TlsTransport
 from shoal.node.stack.relay import copy

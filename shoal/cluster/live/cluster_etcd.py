@@ -9,10 +9,10 @@ from pathlib import Path
 from shoal.cluster.layout import etcd_data_directories
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.live.etcd_binary import EtcdFailed
-from shoal.cluster.live.program_versions import ProgramVersionUnknown, format_version, read_program_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.machine import durable_files
+from shoal.system.machine.program_versions import ProgramVersionUnknown, format_version, read_program_version
 
 KEPT = "programs/etcd"
 

@@ -13,18 +13,18 @@ import shutil
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from shoal.cluster.live.downloads import DownloadableProgram
 from shoal.cluster.live.etcd_data import data_directory_version
-from shoal.cluster.live.program_versions import (
+from shoal.cluster.record import EtcdProgram
+from shoal.docker.downloads import DownloadableProgram
+from shoal.node.errors import Unavailable
+from shoal.system.advice.packages import LinuxDistribution, install_command
+from shoal.system.linux.root_advice import as_root
+from shoal.system.machine.program_versions import (
     ProgramVersionUnknown,
     Version,
     format_version,
     read_program_version,
 )
-from shoal.cluster.record import EtcdProgram
-from shoal.node.errors import Unavailable
-from shoal.system.advice.packages import LinuxDistribution, install_command
-from shoal.system.linux.root_advice import as_root
 
 OLDEST = (3, 4)
 """The oldest supported version of etcd. Older versions do not know the flags that Shoal passes."""

@@ -8,7 +8,7 @@ import mmap
 import re
 from pathlib import Path
 
-from shoal.cluster.live.program_versions import Version
+from shoal.system.machine.program_versions import Version
 
 RECORDS = {
     # The first key of the bucket "cluster" in bbolt, between a 32-bit size and its value.

@@ -8,7 +8,9 @@ import shutil
 import sys
 from pathlib import Path
 
-from shoal.cluster.live import compose_binary, downloads, etcd_binary
+from shoal.cluster.live import etcd_binary
+from shoal.docker import downloads
+from shoal.docker.compose.program import compose_binary
 from shoal.node.builtin_images import programs
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import NodeError

@@ -16,7 +16,7 @@ from shoal.course.checks.packet_looks import command_to_look_at
 from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
-from shoal.docker.deployment.client import DockerClient, error_message
+from shoal.docker.deployment.tracker import DockerClient, error_message
 from shoal.engines.simulator.cluster.recording import InitialState
 from shoal.engines.simulator.stub_gaps import REMEDY
 from shoal.judge.verdict import Verdict

@@ -18,10 +18,10 @@ import msgspec
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import Lab, LabError
 from shoal.course.shell import mentions
+from shoal.docker.local_engines import LocalEngines
 from shoal.engines.guest.archives.images import collect_original_image
 from shoal.engines.guest.kernel.build import CACHE
 from shoal.engines.guest.machine import BootConfig, GuestExitedEarly
-from shoal.engines.live.images.local_engines import LocalEngines
 from shoal.engines.progress import Progress
 from shoal.node.builder.dockerfile import parse
 from shoal.node.builder.stages import referenced_stages_and_images, split_into_stages

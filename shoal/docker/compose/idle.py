@@ -7,7 +7,7 @@ from urllib.parse import quote
 from shoal.docker.compose import deploy
 from shoal.docker.compose.names import Model, image_of
 from shoal.docker.compose.placed import ComposeProjectOnHosts, without_keys
-from shoal.docker.deployment.client import error_message, ok
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed, request_failure
 

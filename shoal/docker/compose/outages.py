@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.tasks import TaskScope
 from shoal.scenario.results.result import Outage, ServiceResult
 from shoal.testbed.interface import Outcome, Testbed

@@ -14,10 +14,10 @@ from shoal.docker.compose.databases import DATA_FOLDERS
 from shoal.docker.compose.names import PROJECT_LABEL
 from shoal.docker.compose.placed import ComposeProjectOnHosts
 from shoal.docker.compose.volumes import SHARED_LABEL
-from shoal.docker.deployment.client import DockerClient, is_success_or_unchanged, ok
 from shoal.docker.deployment.commands import TrackedContainer
 from shoal.docker.deployment.mounts import mount_sources, storage_at
 from shoal.docker.deployment.processes import read_processes
+from shoal.docker.deployment.tracker import DockerClient, is_success_or_unchanged, ok
 from shoal.node.model.access import is_path_in_folders
 from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.schema.containers import normalize_folder_paths

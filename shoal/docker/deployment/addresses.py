@@ -6,7 +6,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 from urllib.parse import quote
 
-from shoal.docker.deployment.client import DockerClient, error_message
+from shoal.docker.deployment.tracker import DockerClient, error_message
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed
 from shoal.testbed.snapshot import SwarmSnapshot

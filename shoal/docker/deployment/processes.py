@@ -2,7 +2,7 @@
 
 import msgspec
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.model.processes import ContainerProcesses, UnwatchedFiles
 from shoal.system.decoding import prepared
 

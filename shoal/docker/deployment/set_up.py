@@ -4,9 +4,9 @@ import asyncio
 import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 
-from shoal.docker.deployment.client import DockerClient, error_message, ok
 from shoal.docker.deployment.commands import COMMAND_S
 from shoal.docker.deployment.swarm_client import SwarmClient
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
 from shoal.node.errors import TimedOut
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.injections import has_call_faults

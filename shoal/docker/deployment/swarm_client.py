@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection
 from typing import Any
 from urllib.parse import quote
 
-from shoal.docker.deployment.client import ok
 from shoal.docker.deployment.service_body import apply_update_to_service_spec, service_create_request_body
 from shoal.docker.deployment.service_state import ServiceState, service_state
+from shoal.docker.deployment.tracker import ok
 from shoal.scenario.schema import swarm_steps as steps
 from shoal.scenario.schema.services import ScenarioService
 from shoal.system.machine import timeouts

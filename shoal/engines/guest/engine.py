@@ -7,13 +7,13 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from shoal.docker.compose.program.reading import project_env_var_assignments, read_model
 from shoal.engines.choice import EngineChoice
 from shoal.engines.engine import Engine, EngineOptions
 from shoal.engines.guest.archives.images import ImageSources
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.messages import Variation
 from shoal.engines.guest.shrink import GuestScenarioShrinker, seeds_likely_to_fail_alike
-from shoal.engines.live.compose.runner import project_env_var_assignments, read_model
 from shoal.play.log import Emit, ignore_progress
 from shoal.report.data_folders import FolderCopy, period_to_copy
 from shoal.scenario.results import guest_run

@@ -14,6 +14,7 @@ from typing import Any
 
 from msgspec import structs
 
+from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.engines.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
@@ -26,7 +27,6 @@ from shoal.engines.guest.preparation import PreparedGuestFiles
 from shoal.engines.guest.processor import advice_for_differing_replay
 from shoal.engines.guest.snapshot_cache import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.engines.guest.written_files import keep_written_files
-from shoal.engines.live.compose.runner import read_model
 from shoal.engines.live.refusals import check_scenario_is_playable
 from shoal.engines.progress import Progress
 from shoal.engines.search.detours import play_past_accepted_failures

@@ -15,6 +15,7 @@ from msgspec import structs
 
 from shoal.cluster.layout import FROM_ENVIRONMENT
 from shoal.docker.compose.portable import folder_independent_config, project_prefixed_name_pattern
+from shoal.docker.compose.program.project_files import is_project_named_after_folder
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives import images, system
 from shoal.engines.guest.archives.built_in import pack_built_in_images, pack_owned_folders
@@ -33,7 +34,6 @@ from shoal.engines.guest.kernel.build import find_or_build_kernel, temporary_fil
 from shoal.engines.guest.machine import MEMORY, BootConfig, GuestExitedEarly
 from shoal.engines.guest.messages import Deploy, Play
 from shoal.engines.guest.processor import processor_identity
-from shoal.engines.live.compose_files import is_project_named_after_folder
 from shoal.engines.live.temporary import required_etcd_member_count
 from shoal.engines.progress import Progress
 from shoal.node.builtin_images.interpreter import probe_interpreter

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Sequence
 
 from shoal.cluster.connections import connect_node
-from shoal.cluster.engine_client import TIMED_OUT, EngineApiError
 from shoal.cluster.hosts.host import Host
+from shoal.docker.api.client import TIMED_OUT, EngineApiError
 from shoal.engines.live.user_changes import POLL_S
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient

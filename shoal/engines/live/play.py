@@ -7,8 +7,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
+from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
+from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner, Log
 from shoal.engines.live.images.imitations import has_registry, with_originals_for_services
 from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.engines.live.images.wanted import used_images

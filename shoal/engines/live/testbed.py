@@ -14,12 +14,13 @@ from functools import partial
 from types import TracebackType
 
 from shoal.cluster.connections import connect_store
-from shoal.cluster.engine_client import EngineApiError, EngineClient, timeout_of_stop
 from shoal.cluster.hosts.host import freeze_together, open_hosts
 from shoal.cluster.live import idle_nodes
 from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
+from shoal.docker.api import attached, tunnels
+from shoal.docker.api.client import EngineApiError, EngineClient, timeout_of_stop
 from shoal.docker.deployment.commands import COMMAND_S
-from shoal.engines.live import attached, node_clients, store_members, tunnels
+from shoal.engines.live import node_clients, store_members
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from shoal.engines.live.disks import LiveDiskFaultInjector
 from shoal.engines.live.injected_faults import NodeFaultTracker

@@ -10,8 +10,8 @@ import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import STARTING_S, TIMEOUT_S
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.contact_events import PROBE_COMMAND
 from shoal.play.checks.invariants.invariant import SETTLE_S, ConvergenceInvariant
 from shoal.play.checks.invariants.names import DnsInvariant

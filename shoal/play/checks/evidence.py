@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.gaps import Gap
 from shoal.play.checks.expectations import ExpectStepChecker
 from shoal.play.checks.invariants.runner import InvariantRunner

@@ -8,9 +8,9 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from shoal.docker.deployment.addresses import AddressFinder
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.swarm_client import SwarmClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.chaos.kinds import Plane
 from shoal.node.model.address import format_ip, parse_ip
 from shoal.node.model.network import address_family_of

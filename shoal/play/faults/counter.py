@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.docker.compose.replicas import unaffected_replica_notes
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.node.disk_faults.crash_points import CrashPointSpec

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.chaos.durations import span
 from shoal.node.disk_faults.crash_points import CrashPointSpec
 from shoal.node.errors import Conflict, NodeError

@@ -6,9 +6,9 @@ user's container runs, and whoever owns the file.
 
 import json
 
-from shoal.docker.deployment.client import DockerClient, error_message, ok
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.container_body import FOREVER
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
 from shoal.node.model.mount import DATA_LABEL
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.scenario.schema.model import DamageStep

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.errors import NodeError
 from shoal.play.faults.named_files import NamedFiles
 from shoal.play.faults.record import Fault

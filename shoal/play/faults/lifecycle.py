@@ -9,7 +9,7 @@ from functools import partial
 from typing import cast
 
 from shoal.docker.compose.replacement import ContainerReplacer, recreate_with_empty_volumes
-from shoal.docker.deployment.client import DockerClient, Verb, error_message, is_success_or_unchanged, ok
+from shoal.docker.deployment.tracker import DockerClient, Verb, error_message, is_success_or_unchanged, ok
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.counter import FaultEffectCounter

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from shoal.docker.compose.names import CLIENT
-from shoal.docker.deployment.client import DockerClient, error_message, ok
 from shoal.docker.deployment.container_body import FOREVER
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
 from shoal.node.errors import Failed
 from shoal.scenario.schema.containers import ScenarioContainer
 

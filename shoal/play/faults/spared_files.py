@@ -11,8 +11,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.processes import read_processes, read_unwatched_files
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.gaps import Gap
 from shoal.play.faults.named_files import NamedFiles

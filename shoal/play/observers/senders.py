@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable, Sequence
 from urllib.parse import quote
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.testbed.interface import Testbed
 
 WINDOW_S = 1.0

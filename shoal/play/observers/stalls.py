@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.tasks import TaskScope
 from shoal.play.checks.invariants.invariant import SETTLE_S
 from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown

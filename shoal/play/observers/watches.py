@@ -6,8 +6,8 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.printed import compile_pattern
 from shoal.judge.verdict import Undecided
 from shoal.node.tasks import TaskScope

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from shoal.databases.credentials import Login
 from shoal.databases.session import LoginUnusable, NoEffect, Session
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.processes import read_processes
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.play.ready_clients.logins import find_logins

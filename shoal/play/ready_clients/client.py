@@ -13,8 +13,8 @@ from shoal.databases.session import (
     StoreMissing,
     Value,
 )
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.scenario.workload_models.base import TRANSACTION, Request

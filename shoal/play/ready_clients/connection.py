@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from shoal.databases.catalog import HTTP
 from shoal.databases.credentials import Login
 from shoal.databases.session import LoginUnusable, NoEffect, NotANumber, Session, Tunnels, Unconfirmed
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.system.machine.timeouts import NO_ANSWER

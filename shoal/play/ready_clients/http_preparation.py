@@ -9,8 +9,8 @@ from collections.abc import Callable
 
 from shoal.databases.credentials import Login
 from shoal.databases.session import NoEffect, NotANumber, NotServing, Session
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import Member, WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.scenario.schema.background import ScenarioTraffic

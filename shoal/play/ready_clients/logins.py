@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from shoal.databases.credentials import Login, mask_password
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.play.ready_clients.login_files import logins_in_file
 from shoal.play.ready_clients.settings import ServerSettings, read_server_settings
 from shoal.scenario.schema.background import ScenarioTraffic

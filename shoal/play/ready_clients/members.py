@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from shoal.databases.credentials import Login
 from shoal.databases.session import NoEffect, Session
-from shoal.docker.deployment.client import DockerClient, ok
 from shoal.docker.deployment.processes import read_processes, read_unwatched_files
 from shoal.docker.deployment.stores import Member, WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.play.ready_clients.access import ServerAccess
 from shoal.play.ready_clients.outer_settings import read_outer_settings
 from shoal.play.ready_clients.programs import CLOSES_DATA_FILES, data_places, server_processes

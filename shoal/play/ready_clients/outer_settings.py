@@ -3,7 +3,7 @@
 import json
 import re
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.processes import ContainerProcesses
 from shoal.play.ready_clients.probing import PortProbe
 from shoal.play.ready_clients.programs import server_processes

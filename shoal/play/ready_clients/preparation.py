@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from shoal.databases.catalog import HTTP
 from shoal.databases.session import AccessDenied, LoginUnusable, RoleHidden, Session
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.play.ready_clients.access import Attempt, ServerAccess
 from shoal.play.ready_clients.http_preparation import prepare_http_store
 from shoal.play.ready_clients.members import MemberSearch

@@ -11,8 +11,8 @@ from collections.abc import Collection, Mapping
 from msgspec.structs import replace
 
 from shoal.databases.session import MemberState
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.play.faults.record import FaultHistory
 from shoal.play.ready_clients.connection import ServerConnection

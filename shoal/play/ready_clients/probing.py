@@ -7,7 +7,7 @@ import socket
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Testbed
 

@@ -12,8 +12,8 @@ from functools import partial
 from shlex import quote
 from typing import Any
 
-from shoal.docker.deployment.client import DockerClient, error_message, ok
 from shoal.docker.deployment.processes import read_processes
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
 from shoal.node.model.processes import ProcessDetails
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed

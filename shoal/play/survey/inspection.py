@@ -7,8 +7,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient, ok
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.model.gaps import Gap
 from shoal.node.model.mount import KEPT
 from shoal.play.ready_clients.preparation import prepare_store

@@ -4,8 +4,8 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.processes import read_processes
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.processes import ContainerProcesses
 from shoal.play.ready_clients.outer_settings import ports_of_patroni
 from shoal.play.ready_clients.probing import PortProbe

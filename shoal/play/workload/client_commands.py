@@ -7,8 +7,8 @@ from collections import deque
 from collections.abc import Sequence
 
 from shoal.databases.shells import strip_redis_redirect_lines
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import COMMAND_S, STARTING_S
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.scenario.schema.background import ScenarioClient
 from shoal.system.machine import timeouts

@@ -12,8 +12,8 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 
 from shoal.databases.catalog import HTTP, SYSTEMS
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory

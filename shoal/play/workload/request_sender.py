@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import STARTING_S, wget_status
 from shoal.docker.deployment.http_exchange import WrongResponse, check_status, format_request
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.timed_request import TimedRequest, TimedResult
 from shoal.node.tasks import TaskScope
 from shoal.scenario.schema.background import ScenarioTraffic

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Hashable, Sequence
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.judge.by_model.replicas import ReplicaReadComparison, could_falsely_appear_caught_up
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import FinalState

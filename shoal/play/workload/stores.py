@@ -5,8 +5,8 @@ import math
 from collections.abc import Collection, Sequence
 
 from shoal.databases.catalog import HTTP, SYSTEMS
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.stores import WorkloadStore
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
 from shoal.play.ready_clients.primaries import PrimaryRecord, PrimaryTracker

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
 from shoal.play.workload.clients import WorkloadRunner

@@ -17,9 +17,6 @@ import yaml
 from msgspec.structs import replace
 
 from shoal.databases.credentials import mask_password
-from shoal.docker.compose.placed import replica_names
-from shoal.docker.compose.replacement import with_replaced_containers
-from shoal.docker.compose.replicas import expand_replica_patterns
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
@@ -28,7 +25,7 @@ from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
 from shoal.scenario.files.node_settings import announce_settings, local_settings
 from shoal.scenario.files.paths import map_compose_file_paths, with_absolute_folders
-from shoal.scenario.files.projects import ReadModel, project_problems, read_project_with_default_variables
+from shoal.scenario.files.project_reader import ProjectReader, ReadModel
 from shoal.scenario.files.secret_references import with_secret_values
 from shoal.scenario.files.sites import complete_sites, original_step_numbers, read_table_in
 from shoal.scenario.files.yaml12 import (
@@ -73,15 +70,16 @@ class ScenarioError(Exception):
 
 
 def load(
-    path: Path, *, simulated: bool = False, allow_local: bool = False, read_model: ReadModel | None = None
+    path: Path, *, simulated: bool = False, allow_local: bool = False, projects: ProjectReader | None = None
 ) -> Scenario:
     """Read and validate a scenario file. Raises ScenarioError.
 
-    With ``simulated``, features that the simulator does not support are errors. ``read_model`` is the
-    function that parses the scenario's Compose file. ``read_file`` explains ``allow_local``.
+    With ``simulated``, features that the simulator does not support are errors. Without ``projects``, the
+    scenario's Compose project is not read. ``read_file`` explains ``allow_local``.
     """
+    read_model = projects.read_model if projects else None
     scenario, positions = read_file(path, allow_local=allow_local, read_model=read_model)
-    return resolve_references(scenario, positions, path, simulated=simulated, read_model=read_model)
+    return resolve_references(scenario, positions, path, simulated=simulated, projects=projects)
 
 
 def read_file(
@@ -157,7 +155,7 @@ def resolve_references(
     path: Path,
     *,
     simulated: bool = False,
-    read_model: ReadModel | None = None,
+    projects: ProjectReader | None = None,
 ) -> Scenario:
     """Validate the folders and Compose files that a scenario refers to, and make their paths absolute.
 
@@ -171,11 +169,9 @@ def resolve_references(
     raise_first_problem(program_problems, str(path), positions)
     if scenario.compose:
         scenario = map_compose_file_paths(scenario, lambda file: str((path.parent / file).absolute()))
-        if read_model is not None:
-            project = read_project_with_default_variables(scenario, read_model)
-            raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
-            scenario = expand_replica_patterns(scenario, replica_names(project))
-            scenario = with_replaced_containers(scenario, project)
+        if projects is not None:
+            reject = partial(raise_first_problem, name=str(path), positions=positions)
+            scenario = projects.apply_to(scenario, reject)
     return with_absolute_folders(scenario, path.parent)
 
 

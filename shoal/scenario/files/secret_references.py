@@ -9,7 +9,7 @@ import msgspec
 
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.env_values import InvalidEnvFile, parse_env_values
-from shoal.scenario.files.projects import ReadModel
+from shoal.scenario.files.project_reader import ReadModel
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import is_permitted_variable
 from shoal.system.decoding import prepared

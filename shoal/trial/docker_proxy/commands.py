@@ -9,8 +9,8 @@ import shlex
 import shutil
 from pathlib import Path
 
-from shoal.cluster.live.compose_binary import PLUGIN
-from shoal.engines.live.compose_files import compose_command
+from shoal.docker.compose.program.compose_binary import PLUGIN
+from shoal.docker.compose.program.project_files import compose_command
 
 OTHER_ENGINE, REFUSALS_FILE = "option", "refusals"
 """That file gets a line with this word for each refused option, since scripts hide errors."""

@@ -15,11 +15,11 @@ from shoal.docker.compose import deploy
 from shoal.docker.compose.idle import ALL_PROFILES, with_services_enabled
 from shoal.docker.compose.names import PROJECT_LABEL, SERVICE_LABEL, Model
 from shoal.docker.compose.placed import without_keys
+from shoal.docker.compose.program import secrets
+from shoal.docker.compose.program.builds import with_prebuilt_images
+from shoal.docker.compose.program.project_files import compose_command, run_command
+from shoal.docker.compose.program.refusals import describe_unsupported_keys
 from shoal.docker.deployment.commands import last_line
-from shoal.engines.live.compose import secrets
-from shoal.engines.live.compose.refusals import describe_unsupported_keys
-from shoal.engines.live.compose_files import compose_command, run_command
-from shoal.engines.live.images.builds import with_prebuilt_images
 from shoal.system.masking.known import known_secrets
 from shoal.testbed.interface import Unsupported
 from shoal.trial.docker_proxy.clients import read_client

@@ -8,11 +8,12 @@ from pathlib import Path
 
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.docker.compose.names import NAME
+from shoal.docker.compose.program.project_files import compose_command, find_compose_files
+from shoal.docker.compose.program.reading import InvalidComposeProject, read_model
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.compose.copy_messages import finish_copies
 from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
-from shoal.engines.live.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
-from shoal.engines.live.compose_files import compose_command, find_compose_files
+from shoal.engines.live.compose.runner import ComposeProgressLogger
 from shoal.engines.live.interrupts import run_until_interrupt
 from shoal.engines.live.temporary import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed

@@ -13,15 +13,15 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.directories import home
-from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
+from shoal.docker.api.client import EngineApiError
 from shoal.docker.compose.binds import with_binds_in_copies
 from shoal.docker.compose.names import Model
+from shoal.docker.compose.program.project_files import locate_project
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.compose.copy_messages import finish_copies
 from shoal.engines.live.compose.runner import ComposeProgressLogger
-from shoal.engines.live.compose_files import locate_project
 from shoal.engines.live.images.hosts import ImageTransferFailed
 from shoal.engines.live.images.imitations import has_registry, preferring_original
 from shoal.engines.live.images.supply import ImageSupplier, hosts_of_cluster

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from shoal.docker.compose.idle import ALL_PROFILES
 from shoal.docker.compose.names import Model
+from shoal.docker.compose.program.project_files import locate_project
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.engines.live.compose_files import locate_project
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.saved_finding import FINDING_KINDS, OUTAGE_S_MAX
 from shoal.testbed.interface import Unsupported

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from shoal.docker.compose.idle import dependents_of
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.set_up import set_up
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.play.run import Run
 from shoal.testbed.interface import StepFailed

@@ -9,9 +9,9 @@ from pathlib import PurePath
 
 from shoal.docker.compose.idle import dependents_of, may_end, unescaped, with_services_enabled
 from shoal.docker.compose.names import Model
-from shoal.docker.deployment.client import DockerClient, ok
-from shoal.engines.live.compose.readiness import POLL_S
-from shoal.engines.live.compose.refusals import describe_unsupported_keys
+from shoal.docker.compose.program.refusals import describe_unsupported_keys
+from shoal.docker.compose.readiness import POLL_S
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Unsupported

@@ -9,8 +9,8 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePath
 
-from shoal.docker.deployment.client import DockerClient
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.report.junit_cases import ReportedCase, parse_junit
 from shoal.scenario.schema.exec_step import ExecStep
 from shoal.trial.stage.runner_report import RunnerReport, summarize_cases

@@ -16,7 +16,7 @@ from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.entries import is_work
 from shoal.docker.compose.names import CLIENT
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.deployment.client import ok
+from shoal.docker.deployment.tracker import ok
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from shoal.docker.compose.names import NAME, PROJECT_LABEL
-from shoal.docker.deployment.client import error_message, ok
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.node.text import without_terminal_codes
 from shoal.play.run import Run
 from shoal.system.masking.known import known_secrets

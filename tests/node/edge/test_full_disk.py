@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.support.addresses import some_address
 from tests.support.waiting import TIMEOUT_S, wait_until
 

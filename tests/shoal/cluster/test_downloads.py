@@ -10,8 +10,10 @@ import pytest
 from shoal.cli.doctor import CHECKS
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.live import compose_binary, downloads, prefetch
+from shoal.cluster.live import prefetch
 from shoal.cluster.live.etcd_binary import EtcdFailed, find_binary
+from shoal.docker import downloads
+from shoal.docker.compose.program import compose_binary
 from shoal.system.advice.packages import LinuxDistribution
 from tests.support.apt_archive import use_archive, write_package
 from tests.support.stand_ins import stand_in

@@ -14,9 +14,9 @@ from shoal.cluster.live.etcd_binary import (
     find_binary,
     install_instructions,
 )
-from shoal.cluster.live.program_versions import parse_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
 from shoal.system.advice.packages import LinuxDistribution
+from shoal.system.machine.program_versions import parse_version
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.stand_ins import stand_in
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live.etcd_binary import is_free_of_data_loss_bugs
-from shoal.cluster.live.program_versions import parse_version
 from shoal.course.loading.load import find, load
 from shoal.course.teacher.autograder import write_autograder
+from shoal.system.machine.program_versions import parse_version
 from tests.support.choice import one_in
 from tests.support.sources import ROOT
 

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.live import compose_binary
 from shoal.course.grade import Grade
 from shoal.course.grading import Grading, GradingJob, grade, regrade_if_needed
 from shoal.course.loading.load import built_in_labs, find, load
 from shoal.course.submissions import read_student_work, write_files
 from shoal.course.teacher import formats, pages
 from shoal.course.teacher.verify import solution_files
+from shoal.docker.compose.program import compose_binary
 from shoal.node.errors import Unavailable
 from tests.shoal.course.cases import by_suite
 

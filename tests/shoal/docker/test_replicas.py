@@ -3,6 +3,7 @@
 import pytest
 
 from shoal.docker.compose.replicas import unaffected_replica_notes
+from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.docker.deployment.commands import TrackedContainer
 from shoal.play.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.files.load import ScenarioError, load, parse
@@ -20,7 +21,7 @@ PLACED = dict.fromkeys(
 def read(tmp_path):
     def read(text):
         (file := tmp_path / "it.yaml").write_text(f"title: It\ncompose: c.yaml\ndata: {{web: /data}}\n{text}")
-        return load(file, read_model=lambda _: MODEL)
+        return load(file, projects=ComposeReader(lambda _: MODEL))
 
     return read
 

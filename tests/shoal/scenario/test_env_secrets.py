@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from shoal.engines.live.compose_files import read_env_files
+from shoal.docker.compose.program.project_files import read_env_files
 from shoal.scenario.files.env_values import parse_env_values
 from shoal.scenario.files.load import ScenarioError, load
 from shoal.system.masking.known import known_secrets

@@ -3,7 +3,8 @@
 import pytest
 
 import shoal
-from shoal.engines.live.compose.runner import read_model
+from shoal.docker.compose.program.reading import read_model
+from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.schema.variables import variable_values_for_seed
 from tests.support.varied_project import write_project
@@ -39,7 +40,7 @@ def test_a_value_stays_text_and_wins_over_the_environment(value, tmp_path, monke
 )
 def test_a_variable_that_cannot_act_is_refused(more, reason, tmp_path):
     with pytest.raises(ScenarioError, match=reason):
-        load(write_project(tmp_path, more), read_model=read_model)
+        load(write_project(tmp_path, more), projects=ComposeReader(read_model))
 
 
 @pytest.mark.long

@@ -19,8 +19,8 @@ from msgspec.structs import replace
 from shoal.cluster.calls.call_log import CallLog
 from shoal.docker.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.deployment.client import ok
 from shoal.docker.deployment.set_up import set_up
+from shoal.docker.deployment.tracker import ok
 from shoal.engines.simulator import loop
 from shoal.engines.simulator.testbed import open_simulation
 from shoal.engines.simulator.world import Timing, WorldListener

@@ -6,9 +6,10 @@ import json
 import pytest
 
 from shoal.docker.compose.idle import ALL_PROFILES, command_in_service
+from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.deployment.set_up import set_up
-from shoal.engines.live.compose.runner import ComposeProjectRunner, read_model
+from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.engines.live.interrupts import run_until_interrupt
 from shoal.engines.live.play import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import aiohttp
 
-from shoal.cluster.engine_client import EngineClient
+from shoal.docker.api.client import EngineClient
 from tests.support.waiting import wait_until
 from tests.tools.bench import bench_latency, cpu
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Figures, Row, Section, Ways

@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.tools.differential import images
 from tests.tools.differential.packages import NoEngine, Tree
 

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.docker.api.client import EngineApiError, EngineClient
 from tests.tools.differential.normalise import MARKS, RANDOM_NAME, has_unknown_id, normalise
 from tests.tools.differential.script import FOLDER, SWARM, Script, Step
 

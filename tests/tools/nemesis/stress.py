@@ -8,8 +8,8 @@ import asyncio
 import json
 from dataclasses import dataclass
 
-from shoal.docker.deployment.client import DockerClient, error_message
 from shoal.docker.deployment.commands import TrackedContainer
+from shoal.docker.deployment.tracker import DockerClient, error_message
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
 from shoal.play.checks.convergence import SwarmRecoveryCheck

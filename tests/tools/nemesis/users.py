@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.docker.deployment.client import error_message
+from shoal.docker.deployment.tracker import error_message
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Outcome, Testbed
 from tests.tools.nemesis.history import Absences, History

@@ -6,8 +6,8 @@ from pathlib import Path
 from urllib.parse import quote
 
 from shoal.cluster.record import ClusterError
-from shoal.docker.deployment.client import error_message, ok
 from shoal.docker.deployment.container_body import container_create_request_body
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.testbed.interface import Outcome

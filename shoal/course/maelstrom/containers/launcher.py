@@ -30,8 +30,8 @@ from shoal.course.maelstrom.programs.launcher import (
     StartTimedOut,
     describe_exit,
 )
-from shoal.docker.deployment.client import error_message, ok
 from shoal.docker.deployment.container_body import FILES_AT
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.model.gaps import Gap, GapLog
 from shoal.system.advice.suggestions import suggested_command

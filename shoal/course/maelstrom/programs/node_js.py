@@ -6,15 +6,15 @@ import re
 import shutil
 from pathlib import Path
 
-from shoal.cluster.live.program_versions import (
+from shoal.course.maelstrom.programs.launcher import StartError, StartTimedOut
+from shoal.system.machine import timeouts
+from shoal.system.machine.program_versions import (
     ProgramVersionUnknown,
     Version,
     VersionTimedOut,
     format_version,
     read_program_version,
 )
-from shoal.course.maelstrom.programs.launcher import StartError, StartTimedOut
-from shoal.system.machine import timeouts
 
 OLDEST = (26,)
 RESERVE_STEP_BYTES = 128 << 20

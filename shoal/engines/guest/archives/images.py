@@ -17,10 +17,10 @@ from typing import IO
 from urllib.parse import quote, urlencode
 
 from shoal.cluster import lifecycle
-from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
+from shoal.docker.api.client import EngineApiError, EngineClient
 from shoal.docker.compose.portable import folder_independent_image_names
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives.cpio import (

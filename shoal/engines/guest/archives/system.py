@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable, Mapping
 from importlib import metadata
 from pathlib import Path
 
-from shoal.cluster.live import compose_binary, etcd_binary
+from shoal.cluster.live import etcd_binary
+from shoal.docker.compose.program import compose_binary
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
 from shoal.engines.guest.kernel.build import CACHE

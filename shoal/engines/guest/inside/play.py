@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.guest.inside.device import GuestToHostConnection
 from shoal.engines.guest.inside.layers import install_image_layers
 from shoal.engines.guest.inside.testbed import GuestTestbed

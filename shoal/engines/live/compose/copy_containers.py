@@ -8,7 +8,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.docker.deployment.client import error_message, ok
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.live.testbed import LiveTestbed
 
 POLL_S = 0.05

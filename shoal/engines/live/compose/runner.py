@@ -15,29 +15,26 @@ from shoal.docker.compose.gaps import gaps_of_project
 from shoal.docker.compose.host_services import replica_definition_for_host
 from shoal.docker.compose.names import NAME
 from shoal.docker.compose.networks import subnets_of, subnets_overlap
-from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.deployment.client import DockerClient, error_message, ok
-from shoal.docker.deployment.commands import last_line
-from shoal.docker.deployment.set_up import StartProject
-from shoal.engines.live.compose.copy_messages import finish_copies
-from shoal.engines.live.compose.idle import idle_definition
-from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
-from shoal.engines.live.compose.readiness import ProjectStartFailed, ServiceUnhealthy, wait_for_container
-from shoal.engines.live.compose.reading import InvalidComposeProject as InvalidComposeProject
-from shoal.engines.live.compose.reading import project_env_var_assignments as project_env_var_assignments
-from shoal.engines.live.compose.reading import read_model as read_model
-from shoal.engines.live.compose.removal import remove_project
-from shoal.engines.live.compose.volumes import reject_existing_volumes, volumes_by_host
-from shoal.engines.live.compose.warnings import (
+from shoal.docker.compose.program.project_files import (
+    compose_command,
+    run_command,
+)
+from shoal.docker.compose.program.warnings import (
     latest_stand_in_warning,
     parse_compose_warnings,
     parse_engine_warnings,
 )
-from shoal.engines.live.compose_files import (
-    compose_command,
-    run_command,
-)
-from shoal.engines.live.images.hosts import docker_environment_for_socket
+from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.compose.readiness import ProjectStartFailed, ServiceUnhealthy, wait_for_container
+from shoal.docker.compose.removal import remove_project
+from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.set_up import StartProject
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.environment import docker_environment_for_socket
+from shoal.engines.live.compose.copy_messages import finish_copies
+from shoal.engines.live.compose.host_volumes import reject_existing_volumes, volumes_by_host
+from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
+from shoal.engines.live.compose.waiting_program import idle_definition
 from shoal.engines.live.images.wanted import read_dockerfiles
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.model.network import GATEWAY_BRIDGE

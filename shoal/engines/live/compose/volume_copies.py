@@ -27,7 +27,7 @@ from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.volumes import Volume
 from shoal.engines.live.compose.copy_containers import CopyFailed, fill_volume, request
 from shoal.engines.live.compose.copy_messages import cannot_copy, short_path
-from shoal.engines.live.compose.volumes import hosts_with_volume
+from shoal.engines.live.compose.host_volumes import hosts_with_volume
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.keeper.source_paths import kind_of
 from shoal.node.model.gaps import Gap

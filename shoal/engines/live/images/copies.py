@@ -11,8 +11,8 @@ from typing import IO
 import msgspec
 
 from shoal.cluster.directories import home
+from shoal.docker.local_engines import LocalEngineError, LocalImage
 from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
-from shoal.engines.live.images.local_engines import LocalEngineError, LocalImage
 from shoal.node.config import ENVIRONMENT_PREFIX
 from shoal.node.edge.images.places import FOLDER
 from shoal.node.edge.images.store import LayerStore

@@ -9,10 +9,11 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import quote
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient, environment_without_own_engine
+from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.compose.program.project_files import run_command
 from shoal.docker.deployment.commands import last_line
-from shoal.engines.live.compose_files import run_command
-from shoal.engines.live.images.local_engines import TRANSFER_S
+from shoal.docker.environment import docker_environment_for_socket
+from shoal.docker.local_engines import TRANSFER_S
 from shoal.node.model.image import parse_image_document
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
@@ -21,18 +22,6 @@ from shoal.testbed.engine_api import response_body_or_raise
 
 class ImageTransferFailed(Exception):
     """A host could not load or pull an image. The message is the host's error."""
-
-
-def docker_environment_for_socket(socket: Path) -> dict[str, str]:
-    """Return the environment in which the docker command uses the host at ``socket``."""
-    own = environment_without_own_engine()
-    # With the user's COMPOSE_COMPATIBILITY, Compose would give containers other names than Shoal looks for.
-    return {
-        **own,
-        "DOCKER_HOST": f"unix://{socket}",
-        "DOCKER_BUILDKIT": "0",
-        "COMPOSE_COMPATIBILITY": "false",
-    }
 
 
 class HostImages:

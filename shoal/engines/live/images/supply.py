@@ -4,18 +4,18 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial
 
-from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.record import require_running_cluster
-from shoal.engines.live.images.copies import ImageCopier
-from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
-from shoal.engines.live.images.imitations import describe_stand_in, stand_in_for
-from shoal.engines.live.images.local_engines import (
+from shoal.docker.api.client import EngineApiError
+from shoal.docker.local_engines import (
     OPTION,
     VARIABLE,
     LocalEngineError,
     LocalEngines,
     LocalImage,
 )
+from shoal.engines.live.images.copies import ImageCopier
+from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
+from shoal.engines.live.images.imitations import describe_stand_in, stand_in_for
 from shoal.engines.live.images.wanted import WantedImage, is_built_in_image, is_wanted
 from shoal.judge.verdict import DiscountedFinding, Finding, discount, discount_findings
 from shoal.node.errors import NodeError

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from shoal.docker.compose.names import image_of
+from shoal.docker.compose.program.builds import NOT_BUILT, needs_of_build
+from shoal.docker.compose.program.project_files import read_dockerfile
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.engines.live.compose_files import read_dockerfile
-from shoal.engines.live.images.builds import NOT_BUILT, needs_of_build
 from shoal.node.errors import InvalidParameter
 from shoal.node.images.images import built_in_substitute_for
 from shoal.node.model.reference import parse_image_reference

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from shoal.docker.deployment.client import DockerClient
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.gaps import Gap
 from shoal.play.checks.automatic import disturbances

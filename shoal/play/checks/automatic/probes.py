@@ -10,9 +10,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from shoal.docker.deployment.client import DockerClient, error_message, is_success_or_unchanged, ok
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.swarm_client import SwarmClient
+from shoal.docker.deployment.tracker import DockerClient, error_message, is_success_or_unchanged, ok
 from shoal.node.containers.health import health_check_from_config
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.play.checks.automatic.comeback import WATCH_S_MAX, ComebackCheck, ContainerState, Pending

@@ -6,31 +6,13 @@ the frames that it has seen, so every run creates its own instances.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import ClassVar, NamedTuple
 
 from shoal.judge.verdict import Finding
-from shoal.kvstore.store import Transaction
 from shoal.node.datapath.hop import ObservedFrameHop
+from shoal.testbed.exchanges import StoreTransactionRecord
 from shoal.testbed.snapshot import NodeSnapshot, SwarmSnapshot
-
-
-@dataclass(frozen=True, slots=True)
-class StoreTransactionRecord:
-    """One transaction of one client. Times are seconds since the start.
-
-    ``succeeded`` is True if the transaction was applied, and False if it was refused and changed nothing. It
-    is None if no answer came: then the transaction may have been applied at any time after its start.
-    """
-
-    client: str
-    store: str
-    """The store of the transaction: "swarm", or the name of the node that owns a local store."""
-    start: float
-    end: float
-    transaction: Transaction
-    succeeded: bool | None
-
 
 SETTLE_S = 5.0
 """How long a node without faults may lag behind the store. It reconnects a broken watch after at most 1 s,

@@ -17,8 +17,9 @@ from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Delete, Put
 from shoal.node.state import keys
 from shoal.node.state.store_cache import CHANGE_TIMEOUT_S
-from shoal.play.checks.invariants.invariant import Invariant, StoreTransactionRecord
+from shoal.play.checks.invariants.invariant import Invariant
 from shoal.play.checks.invariants.leaks import is_gateway_or_auxiliary_holder
+from shoal.testbed.exchanges import StoreTransactionRecord
 from shoal.testbed.snapshot import SwarmSnapshot
 
 FREE = ""

@@ -7,7 +7,8 @@ from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Put
 from shoal.node.model.service import RANK
 from shoal.node.state import keys
-from shoal.play.checks.invariants.invariant import SETTLE_S, Invariant, ProblemKey, StoreTransactionRecord
+from shoal.play.checks.invariants.invariant import SETTLE_S, Invariant, ProblemKey
+from shoal.testbed.exchanges import StoreTransactionRecord
 from shoal.testbed.snapshot import SwarmSnapshot, TaskSnapshot
 
 

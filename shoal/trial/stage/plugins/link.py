@@ -15,7 +15,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from shoal.docker.deployment.client import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.trial.stage.plugins.inside.log import LOG_FILE, VARIABLE
 from shoal.trial.stage.plugins.reports import PluginReport, parse_report
 

@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.deployment.set_up import set_up
-from shoal.engines.live.compose.runner import ComposeProjectRunner, read_model
+from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.engines.live.interrupts import run_until_interrupt
 from shoal.engines.live.play import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed

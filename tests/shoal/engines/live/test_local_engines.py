@@ -6,10 +6,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from shoal.docker.compose.program.builds import needs_of_build
+from shoal.docker.local_engines import LocalEngineError, LocalEngines
 from shoal.engines.choice import load_scenario_and_choose_engine
-from shoal.engines.live.images.builds import needs_of_build
 from shoal.engines.live.images.copies import ImageCopier
-from shoal.engines.live.images.local_engines import LocalEngineError, LocalEngines
 from shoal.testbed.interface import Unsupported
 from tests.node.images.making import archive, entry
 

@@ -38,7 +38,7 @@ serve_registry() {
 
 # Runs the Compose that Shoal has downloaded, or else found.
 compose() {
-    local find='from shoal.cluster.live.compose_binary import compose_executable as find; print(find())'
+    local find='from shoal.docker.compose.program.compose_binary import compose_executable as find; print(find())'
     "$("$(dirname "$(realpath "$(command -v shoal)")")/python" -c "$find")" --progress quiet "$@"
 }
 

@@ -7,10 +7,10 @@ import pytest
 from shoal.kvstore.store import Delete, Put, Transaction, absent
 from shoal.node.state import keys
 from shoal.play.checks.invariants import linearizability
-from shoal.play.checks.invariants.invariant import StoreTransactionRecord
 from shoal.play.checks.invariants.linearizability import LinearizabilityInvariant
 from shoal.play.checks.invariants.runner import InvariantRunner
 from shoal.scenario.results.outcomes import verdict_of
+from shoal.testbed.exchanges import StoreTransactionRecord
 from tests.shoal.play.checks.invariants.snapshots import moment
 
 KEY = keys.address("n1", "10.0.1.2")

@@ -2,8 +2,8 @@
 
 from shoal.kvstore.store import Put, Transaction
 from shoal.node.state import keys
-from shoal.play.checks.invariants.invariant import StoreTransactionRecord
 from shoal.play.checks.invariants.services import NoStaleLeaderWritesInvariant, ReplicaCountInvariant
+from shoal.testbed.exchanges import StoreTransactionRecord
 from shoal.testbed.snapshot import ServiceSnapshot, SwarmSnapshot, TaskSnapshot
 from tests.shoal.play.checks.invariants.snapshots import moment
 

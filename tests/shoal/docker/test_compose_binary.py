@@ -11,7 +11,7 @@ import shoal
 from shoal.cli import doctor
 from shoal.cli.commands import play, scenario
 from shoal.cluster import lifecycle
-from shoal.engines.live.compose import runner
+from shoal.docker.compose.program import project_files, reading
 from shoal.system.advice.packages import LinuxDistribution
 from shoal.testbed.interface import Unsupported
 from tests.support.stand_ins import stand_in
@@ -30,9 +30,9 @@ def machine(tmp_path, monkeypatch):
     monkeypatch.setattr(lifecycle, "start", lambda *_: pytest.fail("a cluster starts"))
     Path("compose.yaml").write_text(MODEL)
     Path("box.yaml").write_text("title: One box\ncompose: ./compose.yaml\nlasts: 1s\n")
-    runner.compose_command.cache_clear()
+    project_files.compose_command.cache_clear()
     yield tmp_path
-    runner.compose_command.cache_clear()
+    project_files.compose_command.cache_clear()
 
 
 def install(name: str, version: str, config: str = "Usage: config [options]") -> None:
@@ -70,7 +70,7 @@ def test_a_version_dev_is_accepted_if_it_works(machine, name):
     assert "prints no version and cannot read a project" in doctor.CHECKS["compose"]().text
     install(name, "Docker Compose version dev", MODEL)
     assert doctor.CHECKS["compose"]().text.startswith("a build without a version number, as docker")
-    assert runner.read_model(Path("compose.yaml")) == json.loads(MODEL)
+    assert reading.read_model(Path("compose.yaml")) == json.loads(MODEL)
 
 
 def test_a_docker_without_the_plugin_is_no_compose(machine):
@@ -82,7 +82,7 @@ def test_a_docker_without_the_plugin_is_no_compose(machine):
 def test_an_old_one_beside_a_good_one_is_passed_over(machine, good, old):
     install(good, NEW, MODEL)
     install(old, OLD)
-    assert runner.read_model(Path("compose.yaml")) == json.loads(MODEL)
+    assert reading.read_model(Path("compose.yaml")) == json.loads(MODEL)
     assert doctor.CHECKS["compose"]().level == "ok"
 
 
@@ -91,7 +91,7 @@ def test_output_that_is_no_project_is_refused(machine, config):
     install("docker-compose", NEW, config)
     with pytest.raises(Unsupported, match=r"docker-compose config prints no project in JSON.*apt install"):
         shoal.play("box.yaml", live=True)
-    assert runner.project_env_var_assignments(Path("compose.yaml")) == []
+    assert reading.project_env_var_assignments(Path("compose.yaml")) == []
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_compose_gets_the_env_file_in_utf_8(machine, encoding):
         """
     )
     Path(".env").write_text("OWNER=Jürgen\n", encoding)
-    assert runner.read_model(Path("compose.yaml"))["owner"] == "Jürgen"
+    assert reading.read_model(Path("compose.yaml"))["owner"] == "Jürgen"
     Path(".env").write_text("OWNER=Дмитрий\n", "cp1251")
     with pytest.raises(Unsupported, match=r"\.env: it is neither UTF-8 nor Windows-1252"):
-        runner.read_model(Path("compose.yaml"))
+        reading.read_model(Path("compose.yaml"))

@@ -7,7 +7,6 @@ import takes 0.15 s, which would slow down every `shoal status`.
 import contextlib
 import http.client
 import json
-import os
 import select
 import shutil
 import socket
@@ -18,7 +17,6 @@ from pathlib import Path
 from typing import IO, Any, cast
 from urllib.parse import urlencode
 
-from shoal.cluster.record import NodeEntry
 from shoal.system.machine import timeouts
 from shoal.testbed import engine_api
 from shoal.testbed.engine_api import EngineApiError as EngineApiError
@@ -30,8 +28,6 @@ TIMED_OUT = 504
 NOT_RELAYED = "Shoal-Not-Relayed"
 """The header of a response that comes from a relay, because the request has not reached its node."""
 TIMEOUT_S = 5.0
-LISTING_S = 2.0
-"""The timeout for listing containers."""
 IDLE_MAX, IDLE_S = 16, 30.0
 """How many connections are kept for later requests, and how long. A node closes them after 75 s."""
 
@@ -266,58 +262,3 @@ def _run_without_event_loop(call: Coroutine[None, None, Outcome]) -> Outcome:
     except StopIteration as end:
         return cast("Outcome", end.value)
     raise AssertionError("a blocking request has yielded")
-
-
-def environment_without_own_engine() -> dict[str, str]:
-    """Return the environment without the variables that would keep `docker` from a node's unix socket."""
-    own = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
-    return {name: value for name, value in os.environ.items() if name not in own}
-
-
-def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:
-    """List a node's containers, oldest first; None if the node does not respond.
-
-    With ``ended``, include stopped containers.
-    """
-    if entry.why_not_running():
-        return None
-    try:
-        listed = EngineClient(entry.config.socket_path, LISTING_S).request_json(
-            "GET", "/containers/json", all=int(ended)
-        )
-    except EngineApiError:
-        return None
-    return sorted(listed, key=lambda container: int(container["Created"]))
-
-
-def container_name_from_list_entry(container: dict[str, Any]) -> str:
-    """Return a container's name from its entry in the Engine API's container list."""
-    return str(container["Names"][0]).lstrip("/")
-
-
-def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
-    """Return the names of the swarm task and service that a container runs, such as ("web.1", "web").
-
-    If the task has no slot number, as in a global service, return only the service's name: ("web",). Return
-    an empty tuple if the container does not belong to a service.
-    """
-    labels = container["Labels"] or {}
-    service = labels.get("com.docker.swarm.service.name", "")
-    if not service:
-        return ()
-    slot = labels["com.docker.swarm.task.name"].removeprefix(f"{service}.").partition(".")[0]
-    return (f"{service}.{slot}", service) if slot.isdecimal() else (service,)
-
-
-def resolve_container_names(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
-    """Return the names of the containers in ``listed`` that a container, task or service name refers to.
-
-    If no container matches, return a tuple with just ``name``.
-    """
-    if name in map(container_name_from_list_entry, listed):
-        return (name,)
-    return tuple(
-        container_name_from_list_entry(container)
-        for container in listed
-        if name in task_and_service_names(container)
-    ) or (name,)

@@ -1,16 +1,29 @@
 """Reads the Compose project of a scenario, and checks it with each value of its `variables`."""
 
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 
 from shoal.docker.compose.placed import replica_names
 from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.compose.replacement import with_replaced_containers
+from shoal.docker.compose.replicas import expand_replica_patterns
+from shoal.scenario.files.project_reader import ReadModel
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.validation.limits import Problem
 
-type ReadModel = Callable[..., Mapping[str, Any]]
-"""Returns the project that some Compose files describe. It gets ``variables=`` if there are any."""
+
+@dataclass(frozen=True, slots=True)
+class ComposeReader:
+    """The ProjectReader that callers hand to the loader of scenarios."""
+
+    read_model: ReadModel
+
+    def apply_to(self, scenario: Scenario, reject: Callable[[Iterable[Problem]], None]) -> Scenario:
+        project = read_project_with_default_variables(scenario, self.read_model)
+        reject(project_problems(scenario, project, self.read_model))
+        scenario = expand_replica_patterns(scenario, replica_names(project))
+        return with_replaced_containers(scenario, project)
 
 
 def read_project_with_default_variables(

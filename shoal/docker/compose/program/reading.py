@@ -8,21 +8,20 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from shoal.cluster.live import compose_binary
 from shoal.docker.compose.idle import ALL_PROFILES
-from shoal.engines.live.compose import secrets
-from shoal.engines.live.compose.refusals import describe_unsupported_keys
-from shoal.engines.live.compose.warnings import (
-    parse_compose_warnings,
-)
-from shoal.engines.live.compose_files import (
+from shoal.docker.compose.program import compose_binary, secrets
+from shoal.docker.compose.program.builds import with_prebuilt_images
+from shoal.docker.compose.program.project_files import (
     COMPOSE_VARIABLES,
     compose_command,
     describe_compose_error,
     locate_project,
     run_compose_config,
 )
-from shoal.engines.live.images.builds import with_prebuilt_images
+from shoal.docker.compose.program.refusals import describe_unsupported_keys
+from shoal.docker.compose.program.warnings import (
+    parse_compose_warnings,
+)
 from shoal.system.masking.known import known_secrets
 from shoal.system.masking.written import safe_to_show
 from shoal.testbed.interface import Unsupported

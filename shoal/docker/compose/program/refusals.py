@@ -7,8 +7,8 @@ from typing import Any
 
 from shoal.docker.compose import deploy
 from shoal.docker.compose.names import Model, run_name
+from shoal.docker.compose.program.builds import NEED_BUILDKIT
 from shoal.docker.compose.volumes import named_volumes
-from shoal.engines.live.images.builds import NEED_BUILDKIT
 from shoal.node.containers import log_drivers
 from shoal.node.containers.host_paths import is_emulated_host_path
 from shoal.node.containers.runtimes import ENGINE_RUNTIMES

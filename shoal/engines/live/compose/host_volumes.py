@@ -4,9 +4,9 @@ from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote
 
 from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.compose.readiness import ProjectStartFailed
 from shoal.docker.compose.volumes import Volume, shared_volume_definitions, volume_with_prefixed_name
-from shoal.docker.deployment.client import ok
-from shoal.engines.live.compose.readiness import ProjectStartFailed
+from shoal.docker.deployment.tracker import ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.testbed.failure_facts import FailureFacts
 

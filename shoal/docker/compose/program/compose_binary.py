@@ -10,17 +10,17 @@ from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
 
-from shoal.cluster.live.downloads import DownloadableProgram
-from shoal.cluster.live.program_versions import (
+from shoal.docker.downloads import DownloadableProgram
+from shoal.node.errors import Unavailable
+from shoal.system.advice.packages import LinuxDistribution, install_command
+from shoal.system.machine import timeouts
+from shoal.system.machine.program_versions import (
     NonNumericVersion,
     ProgramVersionUnknown,
     Version,
     format_version,
     read_program_version,
 )
-from shoal.node.errors import Unavailable
-from shoal.system.advice.packages import LinuxDistribution, install_command
-from shoal.system.machine import timeouts
 
 OLDEST = 2, 19
 """The oldest supported version of Compose, which is the first with the option --progress."""

@@ -4,7 +4,7 @@ import functools
 from pathlib import Path
 from typing import Any
 
-from shoal.engines.live.compose_files import run_command
+from shoal.docker.compose.program.project_files import run_command
 from shoal.node.builtin_images.programs import LIBRARY, DebianPackageCache, find_busybox
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import Unavailable

@@ -7,7 +7,7 @@ from typing import Any
 
 from shoal.docker.compose.names import Model
 from shoal.docker.compose.placed import without_keys
-from shoal.engines.live.compose_files import read_dockerfile
+from shoal.docker.compose.program.project_files import read_dockerfile
 from shoal.node.builder.dockerfile import FLAGS_NOT_OFFERED, UnsupportedSyntax, parse
 from shoal.node.builder.mounts import UnsupportedMount
 from shoal.node.builder.stages import Stage, referenced_stages_and_images, split_into_stages

@@ -7,13 +7,14 @@ import pytest
 
 from shoal.cli.commands.scenario import check
 from shoal.cli.results import ResultWriter
-from shoal.engines.live.compose.runner import read_model
-from shoal.engines.live.compose_files import (
+from shoal.docker.compose.program.project_files import (
     compose_command,
     find_compose_files,
     is_project_named_after_folder,
     run_command,
 )
+from shoal.docker.compose.program.reading import read_model
+from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.scenario.files.load import load
 from shoal.scenario.files.paths import with_relative_folders
 from shoal.system.masking.known import known_secrets
@@ -95,7 +96,7 @@ def test_only_a_default_name_gets_its_override(tmp_path: Path) -> None:
 def test_a_scenario_names_several_files(tmp_path: Path) -> None:
     write(tmp_path, "a.yml b.yml")
     (tmp_path / "s.yaml").write_text("{title: t, compose: [a.yml, b.yml], place: {s0: node-2, s1: node-3}}")
-    scenario = load(tmp_path / "s.yaml", read_model=read_model)
+    scenario = load(tmp_path / "s.yaml", projects=ComposeReader(read_model))
     assert with_relative_folders(scenario, tmp_path / "sub").compose == ("../a.yml", "../b.yml")
 
 

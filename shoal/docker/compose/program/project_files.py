@@ -14,9 +14,9 @@ from typing import Any
 
 import yaml
 
-from shoal.cluster.live import compose_binary
+from shoal.docker.compose.program import compose_binary
+from shoal.docker.compose.program.env_file import env_file_options, env_files_in, utf8_env_files
 from shoal.docker.deployment.commands import last_line
-from shoal.engines.live.env_file import env_file_options, env_files_in, utf8_env_files
 from shoal.node.text import decode_text
 from shoal.system.masking.written import HIDDEN, safe_to_show
 from shoal.testbed.interface import Unsupported

@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from shoal.docker.deployment.client import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient, error_message, ok
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import CERTAIN_EXIT_CODES, FailureFacts
 from shoal.testbed.interface import StepFailed, request_failure

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from shoal.engines.live.compose_files import (
+from shoal.docker.compose.program.project_files import (
     locate_project,
     read_env_files,
     read_text_if_possible,

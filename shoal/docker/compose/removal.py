@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 from shoal.docker.compose.names import NAME, PROJECT_LABEL, SERVICE_LABEL
 from shoal.docker.compose.volumes import Volume
-from shoal.docker.deployment.client import error_message, ok
+from shoal.docker.deployment.tracker import error_message, ok
 from shoal.testbed.interface import Testbed
 
 
