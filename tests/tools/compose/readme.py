@@ -86,10 +86,10 @@ def finds_three_bugs(console: Console) -> str:
 def _copy_guest_kernel(console: Console) -> None:
     """Give the console this machine's guest kernel, because it has no internet to get the source from."""
     kernel = find_or_build_kernel(Progress(), downloads=True).folder
-    console.run("mkdir -p ~/.cache/shoal/engines/guest")
+    console.run("mkdir -p ~/.cache/shoal/guest")
     console.outside.run(
         f"tar -cC {kernel.parent} {kernel.name} | "
-        "docker compose exec -T shoal tar -xC /var/lib/shoal/.cache/shoal/engines/guest"
+        "docker compose exec -T shoal tar -xC /var/lib/shoal/.cache/shoal/guest"
     )
 
 

@@ -183,12 +183,12 @@ def test_a_failure_replays_later_in_another_clone_with_another_cache(sh):
     shutil.rmtree(sh.folder / "ci")
 
     cache = sh.folder / "cache"
-    (cache / "shoal/engines/guest").mkdir(parents=True)
+    (cache / "shoal/guest").mkdir(parents=True)
     for shared in cache_folder().glob("*"):  # downloads and the kernel would take minutes
         if shared.name not in ("guest", "images", "layers"):
             (cache / "shoal" / shared.name).symlink_to(shared)
     for kernel in cache_folder().glob("guest/kernel-*"):
-        (cache / "shoal/engines/guest" / kernel.name).symlink_to(kernel)
+        (cache / "shoal/guest" / kernel.name).symlink_to(kernel)
     sh.environment |= {"XDG_CACHE_HOME": str(cache), "SHOAL_NODE_LAYER_STORE": str(cache / "layers")}
     hers = clone(sh, "her home/checkout")
     sh("chmod -R g+w .", hers)
@@ -196,6 +196,6 @@ def test_a_failure_replays_later_in_another_clone_with_another_cache(sh):
     assert "the replay was identical" in said
     assert "no replay" not in said
 
-    shutil.rmtree(cache / "shoal/engines/guest/inputs")
+    shutil.rmtree(cache / "shoal/guest/inputs")
     (hers / "code/check.py").write_text("")
     assert "What has changed: the file code/check.py\n" in sh(f"fails {again}", hers) + "\n"
