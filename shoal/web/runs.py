@@ -1,33 +1,20 @@
-"""Records the host states, faults and packets of a scenario run, for playback in the browser."""
+"""Defines the recording of a run for playback in the browser, and records a run on a live cluster."""
 
 import asyncio
 import contextlib
-import dataclasses
 import math
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 
-from shoal.engines.simulator.play import play_with_observer
-from shoal.engines.simulator.world import World
-from shoal.node.agent import Agent
-from shoal.node.model.capture import CaptureFilter
-from shoal.node.observe.captures import Capture
 from shoal.node.swarm.address_book import LAN
 from shoal.report.data_folders import FolderCopy
-from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput, planned_duration_of
 from shoal.testbed.interface import Testbed
-from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
+from shoal.testbed.transcript import ContainerOutput
 from shoal.web.journal import ClusterEventJournal
-from shoal.web.load import Sampling
-from shoal.web.recorder import NodeStateRecorder
-from shoal.web.walks import PacketPathRecorder
 lazy from shoal.web.collector import ClusterPoller
 
-TICK_S = 0.05
-ANSWERS_MAX = 20_000
-"""The budget of node polls in a simulated run. A longer or larger run is sampled less often."""
 STEP_S, STEPS = 0.5, 600
 """The length of a sample of throughput. A long run gets longer ones, so that it has about STEPS."""
 NETWORKS_MAX = 6
@@ -52,80 +39,15 @@ class RunRecording:
     """The data folders as starting containers found them, for `--keep`."""
 
 
-def _networks_to_capture(journal: ClusterEventJournal) -> list[str]:
+def networks_to_capture(journal: ClusterEventJournal) -> list[str]:
+    """Return the networks whose packets a recording holds."""
     hosts = journal.latest_values_by_key("host").values()
     return [*dict.fromkeys([LAN, *(name for host in hosts for name in host["networks"])])][:NETWORKS_MAX]
 
 
-def _step_s_for(scenario: Scenario) -> float:
+def step_s_for(scenario: Scenario) -> float:
+    """Return the length of a sample of throughput in the recording of a scenario."""
     return STEP_S * max(1, math.ceil((planned_duration_of(scenario) + scenario.recovery) / STEPS / STEP_S))
-
-
-def record_simulation(scenario: Scenario, seed: int) -> tuple[RunRecording, Result]:
-    """Simulate a scenario, and record its events for playback in the browser.
-
-    Return the recording and the result. Recording does not affect the course of the simulation.
-    """
-    recording = RunRecording()
-    lasts_s = planned_duration_of(scenario)
-    tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
-
-    async def watch(world: World, testbed: Testbed) -> None:
-        observer = _SimulationPoller(world, recording.journal, Sampling(_step_s_for(scenario)))
-        try:
-            while True:
-                observer.poll_nodes()
-                await world.clock.sleep(tick_s)
-        finally:
-            observer.poll_nodes(is_last=True)
-            recording.origin = world.clock.now() - testbed.now()
-            recording.printed = await testbed.read_container_output()
-
-    return recording, play_with_observer(scenario, seed, watch)
-
-
-def replay_and_record_run(scenario: Scenario, result: Result) -> RunRecording:
-    """Simulate a finished run again with the same seed, to record its events for the HTML report.
-
-    If the replay differs from ``result``, a warning is added to the recorded container logs.
-    """
-    recording, again = record_simulation(scenario, result.seed)
-    if result.replay_differs or (again.story, again.lasted_s) != (result.story, result.lasted_s):
-        gap = ContainerLogGap("", "they are from a replay of the seed, which gave another run")
-        recording.printed = dataclasses.replace(recording.printed, gaps=(*recording.printed.gaps, gap))
-    return recording
-
-
-class _SimulationPoller:
-    """Polls the nodes of a simulation, and records their states and packets for playback in the browser."""
-
-    def __init__(self, world: World, journal: ClusterEventJournal, sampling: Sampling) -> None:
-        self._world, self._journal, self._recorder = world, journal, NodeStateRecorder(journal, sampling)
-        self._captures: dict[str, tuple[Agent, Capture]] = {}
-        self._names: dict[str, str] = {}
-        self._walks = PacketPathRecorder(journal, lambda: self._names)
-
-    def poll_nodes(self, *, is_last: bool = False) -> None:
-        world, now = self._world, self._world.clock.now()
-        self._recorder.advance_time(now)
-        for node, (_, capture) in self._captures.items():
-            capture.refresh_filter()
-            while capture.has_unread_frames:
-                self._walks.add_captured_frames(node, capture.take_frames(), 0.0, now)
-        self._walks.watched = _networks_to_capture(self._journal)
-        self._walks.record_completed_paths(math.inf if is_last else now)
-        for node, host in world.hosts.items():
-            if (agent := host.agent) is None or not agent.answers or world.is_frozen(node):
-                self._recorder.record_unresponsive_node(node, "frozen" if world.is_frozen(node) else "dead")
-                continue
-            overview = agent.overview.read(self._recorder.counting_request(math.inf))
-            self._recorder.record_polled_state(node, overview, agent.faults.list_active_faults(now))
-            if node not in self._captures or self._captures[node][0] is not agent:
-                self._names[agent.config.underlay_address] = node
-                self._captures[node] = (
-                    agent,
-                    Capture(agent.captures, CaptureFilter(with_decisions=True), None),
-                )
 
 
 @contextlib.asynccontextmanager
@@ -141,12 +63,12 @@ async def record_live_cluster(
     collector = ClusterPoller(
         name,
         journal,
-        lambda: _networks_to_capture(journal) if captures else (),
+        lambda: networks_to_capture(journal) if captures else (),
         is_passive=True,
         batch_s=lambda: recording.batch_s,
         wait_for_change=testbed.wait_for_change if testbed.avoids_polling else None,
     )
-    collecting = asyncio.create_task(collector.run(_step_s_for(scenario)))
+    collecting = asyncio.create_task(collector.run(step_s_for(scenario)))
     try:
         yield
         await collector.poll_for_last_samples()

@@ -18,13 +18,14 @@ from shoal.cli.output import (
 )
 lazy from shoal.engines.engine import sim_command_for
 lazy from shoal.engines.python_warning import warn_in_command
+lazy from shoal.engines.simulator.playback import SimulationPageSource
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
 lazy from shoal.play.faults.chaos import generate_scenario_for_seed
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.web.address import open_live_page_socket
 lazy from shoal.web.server import LivePageServer
-lazy from shoal.web.sources import ClusterPageSource, PageDataSource, SimulationPageSource
+lazy from shoal.web.sources import ClusterPageSource, PageDataSource
 
 
 @click.command()

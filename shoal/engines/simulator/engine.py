@@ -19,7 +19,8 @@ from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
 from shoal.system.masking.known import known_secrets
-lazy from shoal.web.runs import RunRecording, replay_and_record_run
+lazy from shoal.engines.simulator.playback import replay_and_record_run
+lazy from shoal.web.runs import RunRecording
 
 
 class SimulatorEngine(Engine):

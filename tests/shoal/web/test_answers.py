@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
+from shoal.engines.simulator.playback import record_simulation
 from shoal.judge.by_model.final_reads import judge_duplicated_values
 from shoal.judge.isolation.levels import LEVELS, STRICT
 from shoal.judge.isolation.plain_names import readable_anomaly_name
@@ -23,7 +24,6 @@ from shoal.trial.result import (
     TryCommandResult,
 )
 from shoal.web import document
-from shoal.web.runs import record_simulation
 from tests.shoal.web.browser import EVIL, assert_accessible, headline, host, opened
 from tests.shoal.web.test_system import add, workload
 from tests.support.database import LISTS, Database

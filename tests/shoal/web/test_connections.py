@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
+from shoal.engines.simulator.playback import record_simulation
 from shoal.scenario.files.load import parse
-from shoal.web.runs import record_simulation
 from tests.shoal.web.browser import assert_accessible, button, opened
 from tests.shoal.web.test_drawing import report
 from tests.shoal.web.test_projector import FLAWS

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Page, expect
 
+from shoal.engines.simulator.playback import record_simulation
 from shoal.node.chaos.faults import Fault, Scope
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.table import ActiveFault
@@ -16,7 +17,7 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Result
 from shoal.web import document
 from shoal.web.recorder import NodeStateRecorder
-from shoal.web.runs import RunRecording, record_simulation
+from shoal.web.runs import RunRecording
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import assert_accessible, button, details, headline, host, opened
 

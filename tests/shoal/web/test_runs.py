@@ -7,6 +7,7 @@ import pytest
 from playwright.sync_api import expect
 
 from shoal.engines.simulator.play import play
+from shoal.engines.simulator.playback import record_simulation
 from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
@@ -16,7 +17,7 @@ from shoal.scenario.files.load import load, parse
 from shoal.scenario.results.result import Line, Result, WatchAnswer
 from shoal.web import document
 from shoal.web.recorder import NodeStateRecorder
-from shoal.web.runs import RunRecording, record_simulation
+from shoal.web.runs import RunRecording
 from tests.node.images.terminal import Terminal
 from tests.shoal.web.browser import EVIL, assert_accessible, button, details, headline, host, opened, served
 

@@ -8,6 +8,7 @@ import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from shoal.engines.simulator.play import play
+from shoal.engines.simulator.playback import record_simulation
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.flows import FlowCounts, FlowTotals
 from shoal.node.model.overview import HostOverview, Overview, PortOverview
@@ -17,7 +18,7 @@ from shoal.scenario.results.result import Result
 from shoal.web import document
 from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder
-from shoal.web.runs import RunRecording, record_simulation
+from shoal.web.runs import RunRecording
 from tests.shoal.web.browser import EVIL, assert_accessible, button, headline, host, opened, period_rows, plot
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]

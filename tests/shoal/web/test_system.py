@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from playwright.sync_api import expect
 
 from shoal.engines.simulator.play import play
+from shoal.engines.simulator.playback import record_simulation
 from shoal.judge import Finding, Operation, Outcome, Verdict
 from shoal.node.datapath.drops import DropReason
 from shoal.report.run_page import run_page_data
@@ -15,7 +16,6 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import SplitBrainPeriod, WatchAnswer
 from shoal.scenario.results.workload_result import OperationResult, UnavailabilityPeriod, WorkloadResult
 from shoal.web import document
-from shoal.web.runs import record_simulation
 from tests.shoal.web.browser import EVIL, assert_accessible, details, headline, opened
 from tests.support.database import LISTS, Database
 
