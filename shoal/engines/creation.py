@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
+from shoal.engines.choice import EngineChoice
 from shoal.engines.engine import Engine, EngineOptions
-from shoal.engines.guest.choice import EngineChoice
 from shoal.engines.simulator.engine import SimulatorEngine
 lazy from shoal.engines.guest.engine import GuestKernelEngine
 
