@@ -13,6 +13,7 @@ from shoal.play.checks.automatic.crashes import UP_S, check_no_crash, digest_of_
 from shoal.play.checks.automatic.facts import Facts
 from shoal.play.checks.automatic.probes import RecoveryProber
 from shoal.play.checks.automatic.programs import Program
+from shoal.play.checks.workload_history import judge_workload
 from shoal.play.run import Run
 from shoal.play.workload.pace import SLOWED_S
 from shoal.scenario.results.failure_ids import accepting_id, failure_id
@@ -175,7 +176,7 @@ class EarlyEnd:
         for workload in run.traffic.workloads:
             if workload.is_stopping or workload.recording_so_far.model.read_takes:
                 continue  # the items of a queue look lost until the final reads have taken them
-            findings = workload.judge_operations().verdict.findings
+            findings = judge_workload(workload.recording_so_far).verdict.findings
             # The whole id is known only at the end, so a workload with an accepted failure ends nothing.
             accepted = {identity.split(":")[1] for identity in self._scenario.accept}
             if any(failure_id(finding).split(":")[1] not in accepted for finding in findings):

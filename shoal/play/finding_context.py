@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from shoal.judge.verdict import Finding, Line
 from shoal.play.checks.automatic.observer import ProgramObserver
-from shoal.play.checks.disk_context import append_disk_fault_remarks
+from shoal.play.disk_context import append_disk_fault_remarks
 from shoal.play.faults.first_start import FirstStart
 from shoal.play.faults.record import FaultHistory
 from shoal.scenario.results.outcomes import CheckOutcome, Claim

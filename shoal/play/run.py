@@ -18,25 +18,27 @@ from shoal.node.tasks import TaskScope
 from shoal.play.background import BackgroundStepRunner
 from shoal.play.checks.automatic.observer import ProgramObserver
 from shoal.play.checks.convergence import RecoveryTimes, SwarmRecoveryCheck
+from shoal.play.checks.durability import DurabilityDoubts
 from shoal.play.checks.evidence import Check, RunObservations
 from shoal.play.checks.expectations import count_drops
 from shoal.play.checks.invariants.catalogue import create_invariants
+from shoal.play.checks.invariants.invariant import SETTLE_S
 from shoal.play.checks.invariants.runner import INTERVAL_S, InvariantRunner
-from shoal.play.checks.parties import SWARM, FailureCauseClassifier, InfrastructureSlowdown
-from shoal.play.checks.result import result_from_observations
+from shoal.play.checks.parties import SWARM, FailureCauseClassifier
 from shoal.play.checks.started import has_user_programs_under_test
 from shoal.play.checks.table import run_checks
 from shoal.play.checks.traffic_limits import with_extent_of_losses
-from shoal.play.durability import DurabilityDoubts
 from shoal.play.faults.counter import SystemUnderTest
 from shoal.play.faults.first_start import FirstStart
 from shoal.play.faults.record import FaultHistory
 from shoal.play.finding_context import FindingContext
 from shoal.play.log import Emit, RunLog, ignore_progress
 from shoal.play.observers.service_history import ServiceHistory
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.play.observers.stalls import StallDetector
 from shoal.play.observers.watches import LONGER, WatchRecorder
 from shoal.play.progress import WaitStepExecutor
+from shoal.play.run_result import result_from_observations
 from shoal.play.script_hooks import ScriptActivityTracker
 from shoal.play.step_executor import StepExecutor, StepSkipped
 from shoal.play.step_results import (
@@ -116,7 +118,9 @@ class Run:
         self._project = ContainerOutageRecorder(
             testbed, self.docker, self.log.log_progress, self.faults.is_node_unavailable
         )
-        self.stalls = StallDetector(testbed, self.docker, self.faults, self.parties, self.log.log_progress)
+        self.stalls = StallDetector(
+            testbed, self.docker, self.faults, self.parties.slowdowns, self.log.log_progress, SETTLE_S
+        )
         self.invariants.readers += self._services.record_snapshot, self.stalls.detect_expired_leases
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, a task of the run has crashed, or a seed has failed for good."""
@@ -140,7 +144,7 @@ class Run:
             (),
             self._on_invariant_violated,
             self.testbed.now,
-            self.parties.is_troubled,
+            self.parties.slowdowns.has_any_since,
             each_change=lambda: not self.parties.tests_programs,
         )
         runner.packets.flight_s += longest_round_trip_s(self.testbed.topology)
@@ -289,7 +293,7 @@ class Run:
             problem, said, facts = str(error), error.output, error.facts
         except Undecided as error:
             problem, facts = str(error), FailureFacts.of_error(error)
-            self.parties.record_slowdown(
+            self.parties.slowdowns.record(
                 InfrastructureSlowdown(began, self.testbed.now(), "a watch did not answer in time", LONGER)
             )
         except StepSkipped as error:

@@ -15,7 +15,8 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.play.checks.at_risk import with_spared_files, with_write_counts_around_faults
 from shoal.play.checks.automatic.disturbances import ApiRequest
 from shoal.play.checks.automatic.observer import ProgramObserver
-from shoal.play.durability import DurabilityDoubts
+from shoal.play.checks.durability import DurabilityDoubts
+from shoal.play.checks.workload_history import judge_workload
 from shoal.play.log import RunLog
 from shoal.play.workload.clients import WorkloadRunner
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -127,7 +128,9 @@ class ScriptActivityTracker:
         That verdict says whether operations succeed again after the faults. It also counts for the whole run.
         """
         works_again = await self._automatic.finish_workload(workload)
-        result = with_spared_files(workload.judge_operations(), await self._durability.record_gaps())
+        result = with_spared_files(
+            judge_workload(workload.recording_so_far), await self._durability.record_gaps()
+        )
         faults = [
             fault
             for fault in self.faults_required_to_have_effect(await self._faults())

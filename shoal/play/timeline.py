@@ -16,7 +16,6 @@ from shoal.docker.deployment.tracker import is_restarting
 from shoal.play.background import is_background_step
 from shoal.play.checks.idle_faults import RANDOM_FAULTS_ACT
 from shoal.play.checks.invariants.invariant import SETTLE_S
-from shoal.play.checks.recovery_meter import SwarmRecoveryTimer
 from shoal.play.checks.rules import check_output_rules
 from shoal.play.coverage import measure_coverage
 from shoal.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
@@ -25,6 +24,7 @@ from shoal.play.early_end import EarlyEnd
 from shoal.play.endings import result_of_failed_set_up, result_of_survey
 from shoal.play.log import Emit, ignore_progress
 from shoal.play.progress import mark_faults_that_hit_working_system
+from shoal.play.recovery_meter import SwarmRecoveryTimer
 from shoal.play.run import Run
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE

@@ -1,5 +1,5 @@
-"""Reads scenario files and plays them, in a simulated world or on a live cluster.
+"""Defines scenario files and the results of runs. shoal/play plays a scenario.
 
-schema/model.py defines the file format, and is the place to begin; files/load.py parses it. play/timeline.py
-plays a scenario on a testbed (worlds/testbed.py), and results/result.py defines the result.
+schema/model.py defines the file format, and is the place to begin. files/load.py parses a file,
+validation/problems.py finds its mistakes, and results/result.py defines the result.
 """

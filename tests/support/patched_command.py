@@ -20,7 +20,7 @@ from unittest import mock
 
 import pytest
 
-from shoal.play.checks.parties import InfrastructureSlowdown
+from shoal.play.checks.parties import FailureCauseClassifier
 from tests.support import warm_command
 lazy from shoal.trial import runner
 
@@ -37,10 +37,7 @@ if __name__ == "__main__":
 
 
 def _counting_all_findings() -> AbstractContextManager[object]:
-    def explains_nothing(*_, **__) -> bool:
-        return False
-
-    return mock.patch.object(InfrastructureSlowdown, "may_explain_finding_at", explains_nothing)
+    return mock.patch.object(FailureCauseClassifier, "slowdown_that_explains", return_value=None)
 
 
 def patch(*, ignores_load: bool, experiments: Sequence[str]) -> None:

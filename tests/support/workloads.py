@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 from shoal.engines.simulator import loop
 from shoal.node.tasks import TaskScope
+from shoal.play.checks.workload_history import judge_workload
 from shoal.play.workload import clients as workloads
 from shoal.scenario.files.load import parse
 from shoal.testbed.interface import Outcome
@@ -96,7 +97,7 @@ def run(store, more="", meanwhile=lambda: None, unsettled=lambda: ""):
         await workload.stop_and_do_final_reads(lambda: asyncio.sleep(0, unsettled()), lambda _: None)
         await tasks.close()
         assert not crashes
-        return workload.judge_operations()
+        return judge_workload(workload.recording_so_far)
 
     return loop.run(play())
 

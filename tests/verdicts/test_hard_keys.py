@@ -5,7 +5,8 @@ import json
 from shoal.engines.simulator.play import play
 from shoal.judge import Operation, Outcome
 from shoal.judge.by_model.table import judge
-from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
+from shoal.play.checks.parties import FailureCauseClassifier
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.scenario.files.load import parse
 
 OVERLAPPING = 10
@@ -27,7 +28,7 @@ def test_an_unplanned_fault_excuses_no_stale_read_before_it(monkeypatch):
 
     def with_a_fault(parties, *given, **named):
         create(parties, *given, **named)
-        parties.record_slowdown(
+        parties.slowdowns.record(
             InfrastructureSlowdown(3, 3, "node-1 lost its lease", "run it again", is_fault=True)
         )
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from shoal.engines.live.play import play
-from shoal.play.checks.leaders import describe_split_brain
+from shoal.play.observers.leaders import describe_split_brain
 from tests.support.choice import for_releases
 from tests.tools.known_truth.cases import Case, drawn
 from tests.tools.known_truth.explore import checked
@@ -15,7 +15,6 @@ KILL = {"at": "2s", "do": "kill", "container": "db", "for": "0.5s"}
 RIGHT = Case(1, "set", "none", "redis", reads=0)
 LOSES = replace(RIGHT, mistake="loses")
 SLOW_ROLE = replace(RIGHT, seed=8, role_s=6)
-S = "shoal.scenario."
 
 
 @pytest.mark.long
@@ -82,23 +81,23 @@ def test_a_leader_that_appears_just_before_the_final_read_counts():
     [
         (
             replace(RIGHT, mistake="forgets", answer_s=0.3, faults=(KILL | {"at": "0.1s"},)),
-            S + "checks.workloads.with_write_counts_around_faults",
+            "shoal.play.checks.workloads.with_write_counts_around_faults",
             lambda result, _: result,
         ),
         (
             replace(RIGHT, mistake="deposed leader", leader="rw"),
-            S + "observers.watches.WatchRecorder.describe_competing_leaders",
+            "shoal.play.observers.watches.WatchRecorder.describe_competing_leaders",
             lambda self: asyncio.sleep(0, describe_split_brain(self.answers)),
         ),
-        (replace(RIGHT, lag_s=15), S + "schema.background.ScenarioTraffic.settle_s", 5.0),
+        (replace(RIGHT, lag_s=15), "shoal.scenario.schema.background.ScenarioTraffic.settle_s", 5.0),
         (
             replace(RIGHT, style="json"),
-            S + "worlds.testbed.Outcome.streams",
+            "shoal.testbed.interface.Outcome.streams",
             property(lambda self: (self.text, "")),
         ),
         (
             replace(RIGHT, stall=("node-1", 1, 2)),
-            S + "observers.parties.FailureCauseClassifier._discount",
+            "shoal.play.checks.parties.FailureCauseClassifier._discount",
             lambda *_, **__: None,
         ),
     ],

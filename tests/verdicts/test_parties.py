@@ -7,7 +7,8 @@ import shoal
 from shoal.engines.simulator.play import play
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.gaps import GapLog
-from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
+from shoal.play.checks.parties import FailureCauseClassifier
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.scenario.files.load import parse
 
 PAIR = """
@@ -79,7 +80,7 @@ def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monk
 )
 def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
     parties = FailureCauseClassifier((), GapLog, tests_programs=True)
-    parties.record_slowdown(InfrastructureSlowdown(4, 8, "trouble", "run it again", is_load=is_load))
+    parties.slowdowns.record(InfrastructureSlowdown(4, 8, "trouble", "run it again", is_load=is_load))
     verdict = parties.attribute_blame(Verdict((Finding("traffic", "no answer", at),)))
     assert verdict.word == ("undecided" if is_excused else "failed")
 
@@ -103,7 +104,7 @@ timeline:
 def test_a_workload_without_answers_on_a_busy_machine_has_not_survived_the_fault(busy, word, monkeypatch):
     def begin_busy(parties, *arguments, begin=FailureCauseClassifier.__init__, **options):
         begin(parties, *arguments, **options)
-        parties.record_slowdown(InfrastructureSlowdown(*busy, "it was busy", "run it again", is_load=True))
+        parties.slowdowns.record(InfrastructureSlowdown(*busy, "it was busy", "run it again", is_load=True))
 
     monkeypatch.setattr(FailureCauseClassifier, "__init__", begin_busy)
     verdict = play(parse(PAIR + HANGING_SET)).result.verdict
@@ -118,7 +119,7 @@ def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(ma
     starved = replace(result.faults[0], is_drawn=True)
     other = replace(starved, step=9, matched=matched, at=at, ended=at + 1)
     parties = FailureCauseClassifier((), GapLog, tests_programs=True)
-    parties.record_slowdown(InfrastructureSlowdown(0, 4, "it was busy", "run it again", is_load=True))
+    parties.slowdowns.record(InfrastructureSlowdown(0, 4, "it was busy", "run it again", is_load=True))
     assert parties.attribute_workload_blame(result.workloads[0], [starved, other]).verdict.word == word
     failed = replace(result.workloads[0], verdict=Verdict((Finding("traffic", "a stale read", 99.0),)))
     (finding,) = parties.attribute_workload_blame(failed, [starved, other]).verdict.findings
@@ -126,7 +127,7 @@ def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(ma
 
 
 def stalled(swarm):
-    swarm._session.run.parties.record_slowdown(
+    swarm._session.run.parties.slowdowns.record(
         InfrastructureSlowdown(swarm.now - 1, swarm.now, "node-1 stalled", "run it again")
     )
 

@@ -19,7 +19,8 @@ from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, d
 from shoal.node.model.gaps import GapLog
 from shoal.play.checks.invariants.invariant import ProblemKey
 from shoal.play.checks.invariants.leaks import NoResourceLeakInvariant
-from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
+from shoal.play.checks.parties import FailureCauseClassifier
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.report.summary import undecided_reasons
 from shoal.scenario.files.load import parse
 
@@ -40,7 +41,7 @@ timeline: [{{at: 1s, do: exec, container: app, command: [sh, /tmp/do]}}]
 
 def after_a_stall(verdict):
     parties = FailureCauseClassifier((), GapLog, tests_programs=True)
-    parties.record_slowdown(replace(STALL))
+    parties.slowdowns.record(replace(STALL))
     return parties.attribute_blame(verdict)
 
 
@@ -74,7 +75,7 @@ def test_a_command_without_a_result_is_undecided_in_any_words(monkeypatch):
 def test_a_script_gets_the_same_blame(script, is_undecided):
     with shoal.simulated(nodes=1) as swarm:
         swarm.run("app", "sleep", "999", on="node-1")
-        swarm._session.run.parties.record_slowdown(replace(STALL))
+        swarm._session.run.parties.slowdowns.record(replace(STALL))
         with pytest.raises(shoal.Refused) as raised:
             swarm.do("exec", container="app", command=["sh", "-c", script])
         assert isinstance(raised.value, shoal.Undecided) == is_undecided

@@ -8,13 +8,13 @@ import dataclasses
 import math
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
-from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from shoal.judge.by_model.replicas import STAY_APART
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.node.model.gaps import Gap, GapLog
+from shoal.play.observers.slowdowns import InfrastructureSlowdown, SlowdownLog
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.gaps import excuse
 from shoal.scenario.results.outcomes import CheckOutcome
@@ -23,8 +23,6 @@ from shoal.testbed.snapshot import SwarmSnapshot
 
 RECENT_S = 15.0
 """For this long after a stall, late results may still be caused by the stall."""
-TROUBLES_MAX = 1000
-"""The most stalls that are recorded. Further stalls only extend the last record."""
 SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
 SWARM_PARTS = ("tables", "names", "containers")
@@ -34,53 +32,36 @@ _MEASURES_SPEED = re.compile(r"throughput|p[\d.]+")
 """The causes of findings about a rate, or about a percentile of latencies."""
 
 
-@dataclass(slots=True)
-class InfrastructureSlowdown:
-    """A period in which Shoal or the machine stalled or was slow. Times are seconds since the start."""
+def _may_explain_finding_at(trouble: InfrastructureSlowdown, at: float, *, is_history: bool) -> bool:
+    """Return whether a stall of Shoal or the machine may have caused a finding at time ``at``.
 
-    began: float
-    ended: float
-    what: str
-    """What happened, without its time."""
-    remedy: str
-    is_fault: bool = False
-    """Whether it acted like an unplanned fault, which can explain any later finding, and not like a delay."""
-    is_load: bool = False
-    """Whether the machine was only slow, and nothing stood still."""
+    Set ``is_history`` if the finding is a consistency violation, such as a lost write. Mere slowness
+    cannot cause that, so the stall then counts only if it was severe enough to act like an injected
+    fault.
+    """
+    # Work that was slowed down is late by the trouble's length at most. A stall can set off more.
+    after_s = min(RECENT_S, trouble.ended - trouble.began) if trouble.is_load else RECENT_S
+    return trouble.began <= at and (trouble.is_fault or (at <= trouble.ended + after_s and not is_history))
 
-    def may_explain_finding_at(self, at: float, *, is_history: bool) -> bool:
-        """Return whether this stall of Shoal or the machine may have caused a finding at time ``at``.
 
-        Set ``is_history`` if the finding is a consistency violation, such as a lost write. Mere slowness
-        cannot cause that, so the stall then counts only if it was severe enough to act like an injected
-        fault.
-        """
-        # Work that was slowed down is late by the trouble's length at most. A stall can set off more.
-        after_s = min(RECENT_S, self.ended - self.began) if self.is_load else RECENT_S
-        return self.began <= at and (self.is_fault or (at <= self.ended + after_s and not is_history))
+def _has_starved_clients(
+    trouble: InfrastructureSlowdown, workload: WorkloadResult, fault: FaultEffect
+) -> bool:
+    """Return whether a trouble spans a fault, and clients got no answer from the fault's start on.
 
-    def has_starved_clients(self, workload: WorkloadResult, fault: FaultEffect) -> bool:
-        """Return whether this trouble spans a fault, and clients got no answer from the fault's start on.
-
-        All calls count that begin before the trouble ends. An answer shows that the machine was fast enough.
-        """
-        fault_ended = workload.ended if fault.ended is None else min(fault.ended, workload.ended)
-        if fault.at < self.began or self.ended < fault_ended:
-            return False
-        tried = (call for call in workload.operations if fault.at <= call.began <= self.ended)
-        return {call.outcome for call in tried if call.phase == "run"} == {"unknown"}
-
-    def __str__(self) -> str:
-        if round(self.began, 1) == round(self.ended, 1):
-            return f"{self.what} at {self.began:z.1f} s"
-        return f"{self.what} from {self.began:z.1f} to {self.ended:z.1f} s"
+    All calls count that begin before the trouble ends. An answer shows that the machine was fast enough.
+    """
+    fault_ended = workload.ended if fault.ended is None else min(fault.ended, workload.ended)
+    if fault.at < trouble.began or trouble.ended < fault_ended:
+        return False
+    tried = (call for call in workload.operations if fault.at <= call.began <= trouble.ended)
+    return {call.outcome for call in tried if call.phase == "run"} == {"unknown"}
 
 
 class FailureCauseClassifier:
     """Decides whether a finding is due to the user's system, or may be due to Shoal or a slow machine.
 
-    It records when Shoal or the machine stalled. A finding that a stall may explain makes the run undecided
-    instead of failed.
+    A finding that one of the ``slowdowns`` may explain makes the run undecided instead of failed.
     """
 
     def __init__(
@@ -92,28 +73,14 @@ class FailureCauseClassifier:
     ) -> None:
         self.gaps = gaps
         """Returns the log of what Shoal has not done as it was asked."""
-        self.troubles: list[InfrastructureSlowdown] = []
+        self.slowdowns = SlowdownLog()
         self.tests_programs = tests_programs
         """Whether a user's program is under test. If not, Shoal's swarm is."""
-        self.lapses: dict[str, InfrastructureSlowdown] = {}
-        """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self.describe_lateness: Callable[[], str] = str
         """Says how late Shoal has delivered delayed packets; "" if it was on time."""
         self._named = named_invariants
         self._first_bug = math.inf
         self._has_not_recovered = False
-
-    def record_slowdown(self, trouble: InfrastructureSlowdown) -> InfrastructureSlowdown:
-        """Record a stall of Shoal or the machine, and return the stored record.
-
-        The caller updates the record's end time for as long as the stall continues.
-        """
-        if len(self.troubles) < TROUBLES_MAX:
-            self.troubles.append(trouble)
-        last = self.troubles[-1]
-        last.ended, last.is_fault = trouble.ended, last.is_fault or trouble.is_fault
-        last.is_load &= trouble.is_load
-        return last
 
     def record_ineffective_changes(self, snapshot: SwarmSnapshot) -> None:
         """Keep the ineffective changes of the nodes, because a node forgets them when it restarts."""
@@ -121,9 +88,12 @@ class FailureCauseClassifier:
             for change in node.ineffective_changes:
                 self.gaps().record(Gap("imitated", f"on {node.name}, {change}"))
 
-    def is_troubled(self, since: float) -> bool:
-        """Return whether Shoal or the machine has stalled or been slow after this time."""
-        return any(trouble.ended >= since for trouble in self.troubles)
+    def slowdown_that_explains(self, at: float, *, is_history: bool) -> InfrastructureSlowdown | None:
+        """Return the first slowdown that may have caused a finding at time ``at``."""
+        for trouble in self.slowdowns.periods:
+            if _may_explain_finding_at(trouble, at, is_history=is_history):
+                return trouble
+        return None
 
     def attribute_blame(self, verdict: Verdict, *, is_history: bool = False) -> Verdict:
         """Return the verdict with findings downgraded to undecided if Shoal or the machine may be at fault.
@@ -174,8 +144,8 @@ class FailureCauseClassifier:
         starved = [
             (fault, trouble)
             for fault in faults
-            for trouble in self.troubles
-            if trouble.has_starved_clients(workload, fault)
+            for trouble in self.slowdowns.periods
+            if _has_starved_clients(trouble, workload, fault)
         ]
         starved_steps = {fault.step for fault, _ in starved}
         effective = (fault for fault in faults if fault.matched and fault.at < workload.ended)
@@ -202,9 +172,8 @@ class FailureCauseClassifier:
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
         is_certain = finding.is_certain or finding.kind in ("crash", "invariant")
         is_timeless = is_history and finding.kind != "recovery" and finding.cause != STAY_APART
-        for trouble in self.troubles:
-            if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):
-                return discount(finding, f"{trouble}: {trouble.remedy}")
+        if not is_certain and (trouble := self.slowdown_that_explains(finding.at, is_history=is_timeless)):
+            return discount(finding, f"{trouble}: {trouble.remedy}")
         if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
             return discount(finding, lateness)
         if excused := excuse(self.gaps(), finding):

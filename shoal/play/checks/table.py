@@ -13,6 +13,7 @@ from shoal.play.checks.rules import check_output_rules
 from shoal.play.checks.started import check_programs_started
 from shoal.play.checks.steps import check_steps
 from shoal.play.checks.traffic_limits import check_traffic_limits
+from shoal.play.checks.watches import check_watches_answered
 from shoal.play.checks.workloads import check_workloads
 from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome
@@ -35,13 +36,14 @@ CHECKS: tuple[Check, ...] = (
     check_steps,
     check_invariants,
     lambda run: [
-        SHOAL_IS_SOUND.unchecked(f"{lapse}: {lapse.remedy}") for lapse in run.parties.lapses.values()
+        SHOAL_IS_SOUND.unchecked(f"{lapse}: {lapse.remedy}")
+        for lapse in run.parties.slowdowns.lapses.values()
     ],
     lambda run: [SHOAL_IS_SOUND.judged(doubts_from(run.parties.gaps()))],
     check_unsupported_faults,
     check_faults_had_effect,
     check_programs_started,
-    lambda run: run.watches.outcomes() if not run.is_cut else (),
+    check_watches_answered,
     check_traffic_limits,
     check_workloads,
     check_output_rules,

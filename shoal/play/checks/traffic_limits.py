@@ -152,9 +152,7 @@ def _check_share_of_bad_requests(
         return Verdict(undecided=(describe_unsent_requests(name, traffic.unsent),))
 
     def is_excused(sample: Sample) -> bool:
-        return any(
-            trouble.may_explain_finding_at(sample.ended, is_history=False) for trouble in parties.troubles
-        )
+        return parties.slowdown_that_explains(sample.ended, is_history=False) is not None
 
     # Excused requests come last, so the finding is excused only if the others keep the limit.
     one_too_many = sorted(bad, key=is_excused)[allowed]

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from shoal.play.checks.at_risk import with_spared_files, with_write_counts_around_faults
 from shoal.play.checks.evidence import CheckResult, RunObservations
+from shoal.play.checks.workload_history import judge_workload
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.stores import StoreResult
 from shoal.scenario.results.workload_result import WorkloadResult
@@ -22,7 +23,7 @@ def check_workloads(run: RunObservations) -> CheckResult:
     results, unfinished = [*run.unread], []
     for workload in run.traffic.workloads:
         if not workload.is_scripted:
-            result = workload.judge_operations(finds_all_bugs=bool(run.scenario.accept))
+            result = judge_workload(workload.recording_so_far, finds_all_bugs=bool(run.scenario.accept))
             if workload.store is not None:
                 result = _with_store(result, run.traffic.stores.describe(workload.store))
             result = with_spared_files(result, run.spared)

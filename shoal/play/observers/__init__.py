@@ -1,1 +1,1 @@
-"""Watches a swarm and the user's system during a run."""
+"""Watches a swarm and the user's system during a run, and records what it sees. checks/ judges that."""

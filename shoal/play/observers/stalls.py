@@ -7,9 +7,8 @@ from typing import Protocol, runtime_checkable
 
 from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.tasks import TaskScope
-from shoal.play.checks.invariants.invariant import SETTLE_S
-from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.play.faults.record import FaultHistory
+from shoal.play.observers.slowdowns import InfrastructureSlowdown, SlowdownLog
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Outcome, Testbed
 from shoal.testbed.snapshot import SwarmSnapshot
@@ -43,7 +42,7 @@ class SeesIdleNodes(Protocol):
 class StallDetector:
     """Detects stalled hosts by pinging those that are not idle, and detects high load on the machine.
 
-    It reports both to ``parties``, which decides whether they may have caused a finding.
+    It records both in ``slowdowns``. ``lag_s`` is how long a node without faults may lag behind the store.
     """
 
     def __init__(
@@ -51,11 +50,12 @@ class StallDetector:
         testbed: Testbed,
         docker: DockerClient,
         faults: FaultHistory,
-        parties: FailureCauseClassifier,
+        slowdowns: SlowdownLog,
         say: Callable[[str], None],
+        lag_s: float,
     ) -> None:
         self._testbed, self._docker, self._faults = testbed, docker, faults
-        self._parties, self._say = parties, say
+        self._slowdowns, self._say, self._lag_s = slowdowns, say, lag_s
         self._away_s = 0.0
         """The time that a script has spent in its own code since the last tick."""
         self.expects_members = False
@@ -121,10 +121,10 @@ class StallDetector:
             self._open.pop(what, None)
             return None
         if what not in self._open:
-            if not any(trouble.what == what for trouble in self._parties.troubles):
+            if not any(trouble.what == what for trouble in self._slowdowns.periods):
                 self._say(what)
             began = now - for_s - self._tick_s
-            self._open[what] = self._parties.record_slowdown(
+            self._open[what] = self._slowdowns.record(
                 InfrastructureSlowdown(began, now, what, LESS_LOAD, is_load=what is BUSY_TEXT)
             )
         self._open[what].ended = now
@@ -135,13 +135,13 @@ class StallDetector:
         if not (snapshot.is_consistent and self.expects_members):
             return
         gone, self._members = self._members - {*snapshot.members}, {*snapshot.members}
-        since = snapshot.at - snapshot.lease_s - SETTLE_S
+        since = snapshot.at - snapshot.lease_s - self._lag_s
         if not gone or snapshot.faults or self._faults.had_fault_since(since):
             return
-        lapses = self._parties.lapses
+        lapses = self._slowdowns.lapses
         for node in sorted(gone.intersection(self._docker.living).difference(lapses)):
             what, began = f"{node} lost its lease without a fault", snapshot.at - snapshot.lease_s
-            lapses[node] = self._parties.record_slowdown(
+            lapses[node] = self._slowdowns.record(
                 InfrastructureSlowdown(began, snapshot.at, what, LESS_LOAD, is_fault=True)
             )
             self._say(what)

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from msgspec.structs import replace
 
@@ -11,9 +11,8 @@ from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.printed import compile_pattern
 from shoal.judge.verdict import Undecided
 from shoal.node.tasks import TaskScope
-from shoal.play.checks.leaders import describe_split_brain, roles_allowing_only_one_holder
+from shoal.play.observers.leaders import describe_split_brain, roles_allowing_only_one_holder
 from shoal.play.observers.senders import BusiestSenderFinder, describe_busiest
-from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
@@ -77,18 +76,16 @@ class WatchRecorder:
         for container in spec.containers:
             tasks.start(self._poll_watch(name, container), f"watch {name} in {container}")
 
-    def outcomes(self) -> Iterator[CheckOutcome]:
-        """Yield for each watch whether all its containers have answered, and all answers were recorded."""
-        for name, spec in self.specs.items():
-            keys = (_no_answer_message(name, container) for container in spec.containers)
-            reasons = [f"{key}: {self._unanswered[key]}" for key in keys if key in self._unanswered]
-            if name in self._stopped:
-                reasons.append(
-                    f"watch {name} stopped at {self._stopped[name]:.1f} s, after {ANSWERS_MAX:,} "
-                    "changes of its answers: make its every longer, or give it a pattern"
-                )
-            claim = Claim("gets answers", f"watch {name}")
-            yield claim.unchecked(*reasons) if reasons else claim.held()
+    def describe_missing_answers(self, name: str) -> list[str]:
+        """Say which containers have never answered a watch, and whether it has stopped at its limit."""
+        keys = (_no_answer_message(name, container) for container in self.specs[name].containers)
+        reasons = [f"{key}: {self._unanswered[key]}" for key in keys if key in self._unanswered]
+        if name in self._stopped:
+            reasons.append(
+                f"watch {name} stopped at {self._stopped[name]:.1f} s, after {ANSWERS_MAX:,} "
+                "changes of its answers: make its every longer, or give it a pattern"
+            )
+        return reasons
 
     async def describe_competing_leaders(self) -> str:
         """Run the watches again, and describe any containers that claim to be the leader at the same time.

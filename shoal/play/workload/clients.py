@@ -14,7 +14,6 @@ from dataclasses import replace
 from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient
-from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
 from shoal.play.ready_clients.client import ReadyClient
@@ -29,10 +28,9 @@ from shoal.play.workload.client_commands import (
 from shoal.play.workload.moving import MovingClient, MovingClients
 from shoal.play.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.play.workload.pace import SLOWED_S, Pace
-from shoal.play.workload.recording import WorkloadRecording
+from shoal.play.workload.recording import Resumption, WorkloadRecording
 from shoal.play.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled
-from shoal.play.workload.verdict import judge_workload
-from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
+from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from shoal.scenario.workload_models.causal import CausalModel
@@ -162,7 +160,7 @@ class WorkloadRunner:
         If the workload has a `recovery` time limit, first wait for a write to succeed after the last fault.
         """
         if self.spec.recovery is not None:
-            self._recording.recovery = await self._check_writes_resume_after_faults(self.spec.recovery)
+            self._recording.resumption = await self._wait_for_writes_to_resume(self.spec.recovery)
         self._is_stopping.set()
         await self._has_stopped.wait()
         if self._model.read and self._model.latest is not None and not self._recording.cannot_be_judged:
@@ -172,10 +170,6 @@ class WorkloadRunner:
             )
             self._recording.ending = await settling.read_final_state(unsettled, say, is_intact)
         self._is_over.set()
-
-    def judge_operations(self, *, finds_all_bugs: bool = False) -> WorkloadResult:
-        """Check the operations recorded so far against the workload's model, and return the result."""
-        return judge_workload(self._recording, finds_all_bugs=finds_all_bugs)
 
     async def try_write(self, container: str) -> OperationResult:
         """Attempt one write from a container, to see whether the system accepts writes again.
@@ -349,14 +343,14 @@ class WorkloadRunner:
             )
         return not (self._is_stopping.is_set() or self._recording.stopped)
 
-    async def _check_writes_resume_after_faults(self, limit_s: float) -> Verdict:
-        """Wait for a successful write, and check that it came within ``limit_s`` after the last fault."""
+    async def _wait_for_writes_to_resume(self, limit_s: float) -> Resumption:
+        """Wait for a successful write, at most until ``limit_s`` after the last fault."""
         recording, faults = self._recording, self._faults.faults.values()
         ends = [
             fault.began if fault.ended is None else fault.ended for fault in faults if fault.why != "refusal"
         ]
         if (since := max(ends, default=-math.inf)) < recording.began:
-            return Verdict(undecided=("`recovery` was not tested, for lack of a fault",))
+            return Resumption("no fault", since, limit_s)
         while True:
             writes = [
                 operation
@@ -366,13 +360,10 @@ class WorkloadRunner:
             first = min((write.ended for write in writes if write.outcome == "ok"), default=math.inf)
             if first <= since + limit_s:
                 recording.notes[f"writes succeeded again {first - since:.1f} s after the last fault"] = None
-                return Verdict()
+                return Resumption("resumed", since, limit_s)
             if recording.stopped or self._testbed.now() >= since + limit_s:
                 break
             await self._testbed.sleep_until(min(since + limit_s, self._testbed.now() + ROUND_S))
-        late = f"within {limit_s:g} s after the last fault, which ended at {since:.1f} s"
         if recording.stopped or not any(write.began < since + limit_s for write in writes):
-            return Verdict(undecided=(f"no client tried to write {late}",))
-        return Verdict(
-            (Finding("recovery", f"no write succeeded {late}", since + limit_s, (), recording.name),)
-        )
+            return Resumption("not tried", since, limit_s)
+        return Resumption("not resumed", since, limit_s)

@@ -1,12 +1,21 @@
 """Defines the record of a workload's operations, which is the only input of the workload's verdict."""
 
 from dataclasses import dataclass, field
+from typing import Literal
 
 from shoal.judge.by_model.terms import FinalState
-from shoal.judge.verdict import Verdict
 from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import WorkloadModel
+
+
+@dataclass(frozen=True, slots=True)
+class Resumption:
+    """What became of a workload's writes within ``limit_s`` after the last fault."""
+
+    outcome: Literal["no fault", "resumed", "not tried", "not resumed"]
+    last_fault_ended: float
+    limit_s: float
 
 
 @dataclass(slots=True)
@@ -25,8 +34,8 @@ class WorkloadRecording:
     """Why the clients stopped early, or never started."""
     cannot_be_judged: bool = False
     """Whether the history is unreliable: data of an earlier run may be left, or a client printed junk."""
-    recovery: Verdict = field(default_factory=Verdict)
-    """The verdict on the key `recovery`. Its reasons do not yet begin with the workload's name."""
+    resumption: Resumption | None = None
+    """None unless the workload has the key `recovery`, and has waited for its writes."""
     notes: dict[str, None] = field(default_factory=dict)
     checkups: list[OperationResult] = field(default_factory=list)
     """The reads after each recovery. They date a loss, and do not affect the verdict."""

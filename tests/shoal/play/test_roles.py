@@ -4,7 +4,7 @@ import pytest
 
 import shoal
 from shoal.engines.simulator.play import play
-from shoal.play.checks.leaders import describe_split_brain, find_rival_leaders
+from shoal.play.observers.leaders import describe_split_brain, find_rival_leaders
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results.result import WatchAnswer

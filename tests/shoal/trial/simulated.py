@@ -27,7 +27,7 @@ from shoal.engines.simulator.world import Timing, WorldListener
 from shoal.node.programs.pausing import PausableCoroutine, PauseSwitch
 from shoal.node.programs.resolve import address_of
 from shoal.node.programs.table import PROGRAMS
-from shoal.play.checks.parties import InfrastructureSlowdown
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.play.run import Run
 from shoal.scenario.schema.values import Seconds
 from shoal.testbed.interface import Outcome
@@ -236,7 +236,7 @@ class SimulatedProject:
         run.executor.local_commands = UsersMachine(self, connect, has_view)
         if self.busy_until_s:
             busy = InfrastructureSlowdown(0, self.busy_until_s, "this machine was busy", "wait", is_load=True)
-            run.parties.record_slowdown(busy)
+            run.parties.slowdowns.record(busy)
         try:
             await set_up(scenario, testbed, run.docker, partial(create, testbed))
             await run.start_observers_and_traffic(snapshot_every_s=15, records_outages=False)

@@ -184,7 +184,9 @@ class ProgramObserver:
             programs=programs_of_run(scenario, output, self.docker.containers, self._successes(steps)),
             contacts=contacts_between_programs(output),
             expected_ends=[*disturbances.ends_expected_by(steps), *seen_ends],
-            stalls=[(stall.began, stall.ended) for stall in self.parties.troubles if not stall.is_load],
+            stalls=[
+                (stall.began, stall.ended) for stall in self.parties.slowdowns.periods if not stall.is_load
+            ],
             changed_role=self.traffic.stores.members_with_changed_role()
             | _changed_roles(self.watches.answers),
         )

@@ -291,7 +291,8 @@ def _is_left_to_recovery_key(writes: TrafficCheck, workload: WorkloadRunner) -> 
     """Return whether the key `recovery` decides. It cannot see writes that resume and then break again."""
     if workload.spec.recovery is None:
         return False
-    return writes.attempts[-1].ok or bool(workload.recording_so_far.recovery.findings)
+    resumption = workload.recording_so_far.resumption
+    return writes.attempts[-1].ok or (resumption is not None and resumption.outcome == "not resumed")
 
 
 async def _send_writes(facts: Facts, workload: WorkloadRunner) -> Attempt:

@@ -8,8 +8,8 @@ import pytest
 
 from shoal.databases.credentials import Login
 from shoal.judge import Outcome
+from shoal.play.kept_histories import export_for_jepsen, judge_saved_run
 from shoal.play.ready_clients.connection import ServerConnection
-from shoal.play.workload.kept import export_for_jepsen, judge_saved_run
 from shoal.report.folder import write_history
 from shoal.scenario.workload_models.base import Request
 from shoal.scenario.workload_models.foreign import judge_history_file

@@ -9,8 +9,9 @@ import shoal
 from shoal.docker.deployment.http_exchange import WrongResponse, check_response
 from shoal.engines.simulator.play import play
 from shoal.node.model.gaps import GapLog
-from shoal.play.checks.parties import FailureCauseClassifier, InfrastructureSlowdown
+from shoal.play.checks.parties import FailureCauseClassifier
 from shoal.play.checks.traffic_limits import judge_error_rate_and_latency
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.play.workload.traffic import FinishedTrafficSamples
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
@@ -141,7 +142,7 @@ def test_a_limit_blames_the_user_only_for_what_is_certain():
 
     def word(busy_s=0, **fields):
         parties = FailureCauseClassifier((), GapLog, tests_programs=True)
-        parties.record_slowdown(
+        parties.slowdowns.record(
             InfrastructureSlowdown(0, busy_s, "the machine was busy", "try again", is_load=True)
         )
         return judge_error_rate_and_latency(FinishedTrafficSamples(spec, samples, **fields), parties).word

@@ -14,6 +14,7 @@ from unittest import mock
 from shoal.databases.credentials import Login
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
+from shoal.play.checks.workload_history import judge_workload
 from shoal.play.ready_clients.client import ReadyClient
 from shoal.play.workload.clients import WorkloadRunner
 from shoal.scenario.results.workload_result import WorkloadResult
@@ -139,7 +140,7 @@ class World:
                     await self._has_done_enough.wait()
         await self.workload.stop_and_do_final_reads(lambda: asyncio.sleep(0, ""), lambda _: None)
         await running
-        return self.workload.judge_operations()
+        return judge_workload(self.workload.recording_so_far)
 
 
 class Played(NamedTuple):

@@ -92,7 +92,11 @@ def workload(clock, operations, leader="", *, is_lock=False, is_stopped=False, *
         return operation("write", clock.at, "ok" if container == leader else "failed", container)
 
     recording = SimpleNamespace(
-        name="set", operations=operations, stopped=is_stopped, model=SimpleNamespace(read=not is_lock)
+        name="set",
+        operations=operations,
+        stopped=is_stopped,
+        model=SimpleNamespace(read=not is_lock),
+        resumption=None,
     )
     spec = model.ScenarioTraffic(source=("web", "db"), model="set", clients=1, settle=3, **keys)
     return Workload(

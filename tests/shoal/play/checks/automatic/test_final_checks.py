@@ -11,10 +11,12 @@ from msgspec import structs
 from shoal.judge.verdict import Finding, Line, Verdict
 from shoal.node.model.gaps import GapLog
 from shoal.play.checks import assertions, idle_faults, started
+from shoal.play.checks.parties import RECENT_S, FailureCauseClassifier
 from shoal.play.checks.steps import check_steps
 from shoal.play.checks.table import run_checks
 from shoal.play.checks.traffic_limits import check_traffic_limits
 from shoal.play.checks.workloads import check_workloads
+from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.play.workload.traffic import FinishedTrafficSamples
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.outcomes import Claim, merge_outcomes, outcome_summary_lines, verdict_of
@@ -38,13 +40,7 @@ def record(*programs, lines=(), gaps=(), marks="", workloads=(), **keys):
         "output": ContainerOutput(programs=programs, lines=lines, gaps=gaps),
         "docker": SimpleNamespace(containers={}, knows_all=True),
         "expectations": SimpleNamespace(unchecked={}),
-        "parties": SimpleNamespace(
-            troubles=[],
-            lapses={},
-            gaps=GapLog,
-            tests_programs=True,
-            attribute_blame=lambda verdict: verdict,
-        ),
+        "parties": FailureCauseClassifier((), GapLog, tests_programs=True),
     }
     fields = {name: keys.pop(name, usual) for name, usual in fields.items()}
     traffic = SimpleNamespace(samples=samples(marks), workloads=workloads, finished=[])
@@ -248,9 +244,9 @@ def test_the_limits_of_traffic(given, expected):
 
 def test_a_stall_excuses_an_error_rate_only_if_the_other_failures_fit():
     run = limited("---+", "25%")
-    run.parties.troubles = [
-        SimpleNamespace(may_explain_finding_at=lambda at, is_history: at < 41 and not is_history),
-        SimpleNamespace(may_explain_finding_at=lambda at, is_history: False),
+    run.parties.slowdowns.periods = [
+        InfrastructureSlowdown(0, 41 - RECENT_S, "a stall", "wait"),
+        InfrastructureSlowdown(100, 101, "a later stall", "wait"),
     ]
     assert [finding.at for finding in verdict_of(check_traffic_limits(run)).findings] == [42.5]
     run.parties.attribute_blame = lambda _: Verdict(undecided=("a stall",))
@@ -335,18 +331,17 @@ def test_the_workload_of_a_script(is_finished, may_differ, expected):
     ],
 )
 def test_no_outcome_is_lost_on_its_way_to_the_verdict(is_cut, tests_programs, subjects):
-    drops, named, other, watch = (
-        Claim("c", name).unchecked("why") for name in ("drops", "named", "other", "watch")
-    )
+    drops, named, other = (Claim("c", name).unchecked("why") for name in ("drops", "named", "other"))
     unread = [SimpleNamespace(name="set", verdict=CRASH.verdict, sentence="", store=None)]
     run = record(is_cut=is_cut, invariants=["named"], automatic=[CRASH], unread=unread)
     run.parties.tests_programs, run.expectations.unchecked = tests_programs, {0: drops}
     run.invariants, run.watches = (
         SimpleNamespace(outcomes=lambda _: [named, other]),
-        SimpleNamespace(outcomes=lambda: [watch]),
+        SimpleNamespace(specs=["role"], describe_missing_answers=lambda _: ["why"]),
     )
     outcomes, histories = run_checks(run, leave_out=started.check_programs_started)
-    assert ([one.subject for one in outcomes if one.state != "held"], histories) == (subjects.split(), unread)
+    not_held = [one.subject.removesuffix(" role") for one in outcomes if one.state != "held"]
+    assert (not_held, histories) == (subjects.split(), unread)
     assert not run_checks(run, leave_out=check_workloads).histories
 
 

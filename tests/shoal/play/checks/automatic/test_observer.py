@@ -70,7 +70,7 @@ def observer(marks="", spec=FETCH, steps=(), faults=(), troubles=(), **script):
         faults=SimpleNamespace(active_faults=list, faults=dict(enumerate(faults))),
         parties=SimpleNamespace(
             tests_programs=True,
-            troubles=troubles,
+            slowdowns=SimpleNamespace(periods=troubles),
             attribute_outcomes=lambda found, **_: list(found),
         ),
         say=[].append,

@@ -2,8 +2,8 @@
 
 from shoal.play.checks.assertions import assertions_in_output
 from shoal.play.checks.evidence import RunObservations
-from shoal.play.checks.leaders import find_rival_leaders
 from shoal.play.checks.started import describe_error_exits
+from shoal.play.observers.leaders import find_rival_leaders
 from shoal.scenario.results.result import Result
 
 
@@ -24,6 +24,6 @@ def result_from_observations(evidence: RunObservations, world: str, seed: int) -
         allowed=tuple(outcome.detail for outcome in evidence.automatic if outcome.state == "waived"),
         assertions=assertions_in_output(evidence.output),
         broken=tuple(evidence.invariants.broken),
-        troubles=tuple(map(str, evidence.parties.troubles)),
+        troubles=tuple(map(str, evidence.parties.slowdowns.periods)),
         moments=evidence.invariants.snapshots,
     )

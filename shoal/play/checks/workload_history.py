@@ -30,12 +30,17 @@ from shoal.scenario.workload_models.base import confirmed_writes
 from shoal.scenario.workload_models.table import MODELS
 
 
-def judge_workload(recording: WorkloadRecording, *, finds_all_bugs: bool = False) -> WorkloadResult:
+def judge_workload(
+    recording: WorkloadRecording, *, finds_all_bugs: bool = False, recovery: Verdict | None = None
+) -> WorkloadResult:
     """Judge the recorded history of a workload, and return its verdict with the figures for the report.
 
     With ``finds_all_bugs``, the history is judged again without each bug, as accepting a finding requires.
+    ``recovery`` is the stored verdict on the key `recovery`, for a history that is judged again.
     """
-    spec, basis = recording.spec, _collect_verdict_inputs(recording)
+    if recovery is None:
+        recovery = _judge_resumption(recording)
+    spec, basis = recording.spec, _collect_verdict_inputs(recording, recovery)
     confirmed = len(confirmed_writes(recording.operations))
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
@@ -45,16 +50,17 @@ def judge_workload(recording: WorkloadRecording, *, finds_all_bugs: bool = False
         findings = _with_bugs_apart(findings, separation, recording, finds_all=finds_all_bugs)
     basis = replace(basis, unwritten_values=_unreported_values(recording, history, judged))
     findings += (_as_finding(value, recording.name) for value in basis.unwritten_values)
-    findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
+    findings += (_with_start_of_outage(finding, recording) for finding in recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
         undecided += judged.verdict.undecided
-    undecided += recording.recovery.undecided
+    undecided += recovery.undecided
     too_little = [] if undecided else recording.model.insufficient_coverage_reasons(recording.operations)
     findings = [
         finding.with_doubts(*(f"{recording.name}: {why}" for why in too_little)) for finding in findings
     ]
-    undecided += [] if findings else too_little
+    if not findings:
+        undecided += too_little
 
     operations = tuple(_operations_for_report(recording, judged.lost))
     if lost := [operation for operation in operations if operation.is_lost]:  # a loss is the first headline
@@ -81,6 +87,20 @@ def judge_workload(recording: WorkloadRecording, *, finds_all_bugs: bool = False
         basis=basis,
     )
     return with_isolation_anomalies(result, judged.isolation, terms.isolation)
+
+
+def _judge_resumption(recording: WorkloadRecording) -> Verdict:
+    """Return the verdict on the key `recovery`. Its reasons do not yet begin with the workload's name."""
+    resumption = recording.resumption
+    if resumption is None or resumption.outcome == "resumed":
+        return Verdict()
+    if resumption.outcome == "no fault":
+        return Verdict(undecided=("`recovery` was not tested, for lack of a fault",))
+    since, limit_s = resumption.last_fault_ended, resumption.limit_s
+    late = f"within {limit_s:g} s after the last fault, which ended at {since:.1f} s"
+    if resumption.outcome == "not tried":
+        return Verdict(undecided=(f"no client tried to write {late}",))
+    return Verdict((Finding("recovery", f"no write succeeded {late}", since + limit_s, (), recording.name),))
 
 
 def _unreported_values(
@@ -195,7 +215,7 @@ def _with_start_of_outage(finding: Finding, recording: WorkloadRecording) -> Fin
     return dataclasses.replace(finding, harm=Harm(since, finding.at, seen_at=failed_at, is_lasting=True))
 
 
-def _collect_verdict_inputs(recording: WorkloadRecording) -> WorkloadVerdictInputs:
+def _collect_verdict_inputs(recording: WorkloadRecording, recovery: Verdict) -> WorkloadVerdictInputs:
     spec, ending = recording.spec, recording.ending
     return WorkloadVerdictInputs(
         containers=spec.source_containers,
@@ -209,7 +229,7 @@ def _collect_verdict_inputs(recording: WorkloadRecording) -> WorkloadVerdictInpu
         unsettled=ending.unsettled if ending else "",
         is_intact=bool(ending and ending.is_intact),
         may_differ=bool(spec.may_differ),
-        not_recovered=tuple((finding.sentence, finding.at) for finding in recording.recovery.findings),
+        not_recovered=tuple((finding.sentence, finding.at) for finding in recovery.findings),
     )
 
 

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import BadHistory, freeze_json
 from shoal.judge.verdict import Finding, Verdict
+from shoal.play.checks.workload_history import build_judge_inputs, judge_workload
 from shoal.play.workload.recording import WorkloadRecording
-from shoal.play.workload.verdict import build_judge_inputs, judge_workload
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult, WorkloadVerdictInputs
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.values import Seconds
@@ -132,14 +132,12 @@ def _judge_stored_workload(
     )
     recording.stopped, recording.cannot_be_judged = basis.stopped, basis.has_leftovers
     recording.unwritten_values = list(basis.unwritten_values)
-    recording.recovery = Verdict(
-        tuple(Finding("recovery", *failure, (), kept.name) for failure in basis.not_recovered)
-    )
+    recovery = Verdict(tuple(Finding("recovery", *failure, (), kept.name) for failure in basis.not_recovered))
     if basis.has_final_reads:
         recording.ending = FinalState(
             settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled, is_intact=basis.is_intact
         )
-    result = judge_workload(recording)
+    result = judge_workload(recording, recovery=recovery)
     # The run knew more than its history: a fault that came too early, or a host that stalled.
     note = ExportedRunMetadata(undecided=kept.undecided, is_excused=basis.is_excused)
     judged = apply_run_metadata(ModelVerdict(result.verdict, result.sentence), note)
