@@ -300,8 +300,6 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     """Fail a test unless the verdict of its swarm passes."""
     __tracebackhide__ = True
-    if (verdicts := sys.modules.get("shoal.judge.verdict")) is not None:
-        verdicts.clear_undecided_assert_locations()
     try:
         yield
     except AssertionError as error:
@@ -324,8 +322,7 @@ def pytest_runtest_makereport(
     """Mark undecided tests. Add the last log lines and a replay command to a failure report."""
     report = yield
     error = call.excinfo.value if call.excinfo else None
-    verdicts = sys.modules.get("shoal.judge.verdict")
-    if verdicts is not None and verdicts.is_undecided(error) and call.when == "call" and report.failed:
+    if call.when == "call" and report.failed and _is_undecided(error):
         report.is_undecided = True  # type: ignore[attr-defined]
     swarm = item.stash.get(SWARM, None)
     if swarm is None:
@@ -337,6 +334,14 @@ def pytest_runtest_makereport(
         text = f"{swarm.story()}\n\nPlay it again: {_replay_command(item, swarm)}"
         _add_report_section(report, f"what happened with seed {swarm.seed}", text)
     return _with_masked_secrets(report)
+
+
+def _is_undecided(error: BaseException | None) -> bool:
+    if "shoal.judge.verdict" not in sys.modules:  # the test has not used Shoal
+        return False
+    from shoal.pytest_undecided import is_undecided
+
+    return is_undecided(error)
 
 
 def _with_masked_secrets(report: pytest.TestReport) -> pytest.TestReport:

@@ -1,6 +1,6 @@
 """Fails the pytest tests and fixtures that ignore a failed workload.
 
-pytest loads this module wherever Shoal is installed, so it imports nothing else of Shoal.
+pytest loads this module wherever Shoal is installed, so it imports the rest of Shoal only for a failure.
 """
 
 import sys
@@ -66,7 +66,9 @@ class UnreadFailuresPlugin:
             yield
         except (Exception, pytest.fail.Exception) as error:
             if report := self._take_report():
-                if sys.modules["shoal.judge.verdict"].is_undecided(error):
+                from shoal.pytest_undecided import is_undecided
+
+                if is_undecided(error):
                     raise AssertionError(report) from error
                 error.add_note(report)
             raise

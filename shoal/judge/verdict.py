@@ -5,12 +5,8 @@ HTML reports take the result only from that Verdict.
 """
 
 import enum
-import sys
-import traceback
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from types import CodeType
 from typing import Any, Literal
 
 import msgspec
@@ -65,27 +61,6 @@ WORDS: dict[Decision, Word] = {
 
 class Undecided(Exception):
     """The evidence is too incomplete to pass or fail the program. The message gives the reason."""
-
-
-_TESTED: deque[tuple[CodeType, int]] = deque(maxlen=100)
-"""The source lines at which a verdict last tested false because it was undecided, and not failed."""
-
-
-def clear_undecided_assert_locations() -> None:
-    """Forget which ``assert`` statements have tested an undecided verdict.
-
-    Shoal remembers their source lines, so that it can report the resulting AssertionError as "undecided"
-    instead of "failed". Clearing them keeps one test from affecting the next.
-    """
-    _TESTED.clear()
-
-
-def is_undecided(error: BaseException | None) -> bool:
-    """Return whether an error is Undecided, or comes from an ``assert`` of an undecided verdict."""
-    if isinstance(error, Undecided) or not isinstance(error, AssertionError):
-        return isinstance(error, Undecided)
-    *_, (frame, line) = traceback.walk_tb(error.__traceback__)
-    return (frame.f_code, line) in _TESTED
 
 
 class Line(msgspec.Struct, frozen=True, kw_only=True):
@@ -261,13 +236,6 @@ class Verdict:
         )
 
     def __bool__(self) -> bool:
-        caller = sys._getframe(1)
-        line = caller.f_code, caller.f_lineno
-        # A passed verdict clears nothing: pytest tests it again to explain `assert passed and undecided`.
-        if self.decision is not Decision.RIGHT and line in _TESTED:
-            _TESTED.remove(line)
-        if self.decision is Decision.UNDECIDED:
-            _TESTED.append(line)
         return self.decision is Decision.RIGHT
 
     def __str__(self) -> str:

@@ -1,6 +1,7 @@
 """The pytest plugin, as somebody sees it who has Shoal installed: with tests of swarms, and without."""
 
 import sys
+import textwrap
 
 import pytest
 
@@ -275,6 +276,26 @@ def test_an_undecided_verdict_hides_no_later_failure_of_its_assert(pytester, the
             check(verdict)
     """)
     pytester.runpytest_subprocess().assert_outcomes(failed=2, errors=1)
+
+
+def test_a_failed_assert_is_undecided_only_if_its_false_value_is_an_undecided_verdict(pytester):
+    undecided = ["unknown", "result.verdict, 'why'", "judge()", "[unknown][0]", "Verdict() and judge()"]
+    undecided += ["lost or unknown", "(\n        judge()\n    ), 'why'"]
+    failed = ["lost", "lost and unknown", "0 and unknown", "result.verdict.findings", "1 == judge()"]
+    failed += ["not unknown and result.count", "False, judge()"]
+    source = textwrap.dedent("""
+        from types import SimpleNamespace
+        from shoal.judge import Finding, Verdict
+        unknown, lost = Verdict(undecided=("unknown",)), Verdict((Finding("lost write", "lost", 0),))
+        result = SimpleNamespace(verdict=unknown, count=0)
+        def judge(): return unknown
+    """)
+    for number, asserted in enumerate(undecided + failed):
+        source += f"def test_{number}():\n    assert not judge()\n    assert {asserted}\n"
+    pytester.makepyfile(source)
+    done = pytester.runpytest_subprocess("-v")
+    words = [line.split()[1] for line in done.outlines if line.endswith("%]")]
+    assert words == ["UNDECIDED"] * len(undecided) + ["FAILED"] * len(failed)
 
 
 @pytest.mark.parametrize("folder", [".", "a/b"])
