@@ -1,1 +1,1 @@
-"""Knows the databases that Shoal can test: a record and a driver for each."""
+"""Knows the databases that Shoal can test. Each has a record in records/, and a driver in drivers/."""

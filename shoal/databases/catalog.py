@@ -1,109 +1,94 @@
-"""Lists the systems that have a ready client, with their options. shoal/play/ready_clients has the clients."""
+"""Finds the records in records/, and says which database an image, a program or a shell belongs to."""
 
-from typing import NamedTuple
+import importlib
+import pkgutil
+import re
+from collections.abc import Callable, Iterable, Sequence
 
-
-class System(NamedTuple):
-    """What a scenario can ask of a ready client, and how to recognize its server."""
-
-    port: int
-    models: tuple[str, ...]
-    consistencies: tuple[str, ...]
-    """The values of `consistency`. The first is the default."""
-    images: tuple[str, ...]
-    programs: tuple[str, ...]
-    login_keys: tuple[str, ...] = ("user", "password")
-    has_one_writer: bool = False
-    """Whether followers usually refuse writes, instead of forwarding them to the leader."""
-    driver: str = "http"
-    """The Python package that the client imports."""
-
+from shoal.databases import records
+from shoal.databases.record import Database
 
 HTTP = "http"
 """The system whose requests the workload describes. Shoal knows nothing else about its servers."""
-LOGIN_KEYS = ("user", "password", "database")
-_KEY_VALUE_MODELS = ("set", "register", "cas-register")
-_SQL_MODELS = (*_KEY_VALUE_MODELS, "counter", "list-append")
-_SQL_LEVELS = ("serializable", "repeatable-read", "read-committed", "default")
-_MYSQL = System(
-    port=3306,
-    driver="pymysql",
-    models=_SQL_MODELS,
-    consistencies=_SQL_LEVELS,
-    images=("mysql", "percona"),
-    programs=("mysqld", "mysqld_safe"),
-    login_keys=LOGIN_KEYS,
-    has_one_writer=True,
+
+
+class RecordError(Exception):
+    """A module in records/ is wrong, or contradicts another one."""
+
+
+def _load_records() -> dict[str, Database]:
+    found: dict[str, Database] = {}
+    for name in sorted(module.name for module in pkgutil.iter_modules(records.__path__)):
+        record = getattr(importlib.import_module(f"{records.__name__}.{name}"), "RECORD", None)
+        if not isinstance(record, Database) or record.name != name:
+            raise RecordError(f'records/{name}.py must define RECORD, a Database with name="{name}"')
+        found[name] = record
+    origins = [name for name, record in found.items() if not record.fork_of]
+    for name, record in found.items():
+        if record.family not in origins:
+            raise RecordError(f"{name} is a fork of {record.fork_of}: choose from {', '.join(origins)}")
+    return found
+
+
+def _owners(names_in: Callable[[Database], Iterable[str]]) -> dict[str, Database]:
+    """Return the database of each name that ``names_in`` finds in a record."""
+    claims: dict[str, list[Database]] = {}
+    for record in SYSTEMS.values():
+        for name in dict.fromkeys(names_in(record)):
+            claims.setdefault(name, []).append(record)
+    return {name: _owner_of(name, claimants) for name, claimants in claims.items()}
+
+
+def _owner_of(name: str, claimants: Sequence[Database]) -> Database:
+    """Give a name to the database that it is called after, or else to the one of which the others are forks.
+
+    So a new fork takes over its own programs, and the older record that also lists them needs no change.
+    """
+    if len(claimants) == 1:
+        return claimants[0]
+    if namesakes := [record for record in claimants if record.name in name]:
+        return max(namesakes, key=lambda record: len(record.name))
+    for origin in claimants:
+        if all(record.family == origin.name for record in claimants):
+            return origin
+    listers = " and ".join(record.name for record in claimants)
+    raise RecordError(
+        f"the records of {listers} list {name}: keep it in one, or set `fork_of` in the newer one"
+    )
+
+
+SYSTEMS = _load_records()
+"""By name, in alphabetical order."""
+SYSTEM_OF_IMAGE = _owners(lambda record: record.images)
+SYSTEM_OF_PROGRAM = _owners(lambda record: (*record.server_programs, *record.launchers))
+SHELLS = {name: record.shells[name] for name, record in _owners(lambda record: record.shells).items()}
+IN_HANDSHAKE_ORDER = sorted(
+    SYSTEMS.values(), key=lambda record: (record.handshake_rank, bool(record.fork_of))
 )
-SYSTEMS = {
-    "consul": System(
-        port=8500,
-        models=_KEY_VALUE_MODELS,
-        consistencies=("consistent", "default", "stale"),
-        images=("consul",),
-        programs=("consul",),
-        login_keys=("password",),
-    ),
-    "etcd": System(
-        port=2379,
-        models=_KEY_VALUE_MODELS,
-        consistencies=("linearizable", "serializable"),
-        images=("etcd",),
-        programs=("etcd",),
-    ),
-    HTTP: System(
-        port=80,
-        models=("register", "causal"),
-        consistencies=("default",),
-        images=(),
-        programs=(),
-        login_keys=(),
-    ),
-    "mariadb": _MYSQL._replace(images=("mariadb",), programs=("mariadbd", "mariadbd-safe")),
-    "mongodb": System(
-        port=27017,
-        driver="pymongo",
-        models=(*_KEY_VALUE_MODELS, "counter"),
-        consistencies=("linearizable", "majority", "local", "default"),
-        images=("mongo", "mongodb"),
-        programs=("mongod",),
-        login_keys=LOGIN_KEYS,
-        has_one_writer=True,
-    ),
-    "mysql": _MYSQL,
-    "nats": System(
-        port=4222,
-        driver="nats",
-        models=_KEY_VALUE_MODELS,
-        consistencies=("leader",),
-        images=("nats",),
-        programs=("nats-server",),
-    ),
-    "postgres": System(
-        port=5432,
-        driver="pg8000",
-        models=_SQL_MODELS,
-        consistencies=_SQL_LEVELS,
-        images=("postgres", "postgresql", "pgvector", "postgis", "timescaledb"),
-        programs=("postgres", "patroni"),
-        login_keys=LOGIN_KEYS,
-        has_one_writer=True,
-    ),
-    "redis": System(
-        port=6379,
-        driver="redis",
-        models=(*_KEY_VALUE_MODELS, "counter", "queue", "log"),
-        consistencies=("primary", "wait", "save", "local"),
-        images=("redis", "valkey"),
-        programs=("redis-server", "valkey-server"),
-        has_one_writer=True,
-    ),
-    "zookeeper": System(
-        port=2181,
-        driver="kazoo",
-        models=_KEY_VALUE_MODELS,
-        consistencies=("quorum", "sync", "local"),
-        images=("zookeeper", "cp-zookeeper"),
-        programs=("zkServer.sh",),
-    ),
-}
+_NOTICES = dict.fromkeys(shell.notice for shell in SHELLS.values() if shell.notice)
+
+
+def family_of(system: str) -> list[Database]:
+    """Return the record of a system, and then those of the others in its family."""
+    own = SYSTEMS[system]
+    return [own, *(other for other in SYSTEMS.values() if other.family == own.family and other is not own)]
+
+
+def are_related(system: str, other: str) -> bool:
+    """Return whether two systems are the same, or of one family."""
+    return SYSTEMS[system].family == SYSTEMS[other].family
+
+
+def server_programs_of(system: str) -> set[str]:
+    """Return the executables whose processes a system's client takes for its servers."""
+    return {program for record in family_of(system) for program in record.server_programs}
+
+
+def strip_shell_notices(output: str) -> str:
+    """Remove the lines that a database's shell prints beside its replies.
+
+    This is applied to the output of every client, because a wrapper script may hide which shell it is.
+    """
+    for notice in _NOTICES:
+        output = re.sub(notice, "", output, flags=re.MULTILINE)
+    return output

@@ -6,6 +6,7 @@ undecided. A session never repeats a request that the server may have executed.
 """
 
 import contextlib
+import pkgutil
 import re
 import socket
 import threading
@@ -16,6 +17,7 @@ from typing import Any, ClassVar, NamedTuple, Protocol
 
 from shoal.databases.catalog import SYSTEMS
 from shoal.databases.credentials import Login
+from shoal.databases.record import Database
 from shoal.judge.values import short_repr
 
 type Value = int | tuple[int, ...] | None
@@ -273,6 +275,12 @@ class Session(ABC):
     def describe_error(self, error: Exception) -> str:
         """Return the text of a driver's error for the history."""
         return str(error) or type(error).__name__
+
+
+def load_driver(record: Database) -> type[Session]:
+    """Import the driver of a database, with its library, and return its session."""
+    session: type[Session] = pkgutil.resolve_name(f"shoal.databases.drivers.{record.driver}")
+    return session
 
 
 def decode_base64(encoded: str | None) -> object:

@@ -5,9 +5,11 @@ import math
 from collections import Counter
 from collections.abc import Sequence
 
+from shoal.databases.catalog import SYSTEMS
+from shoal.databases.record import Occasion
 from shoal.judge.values import counted
 from shoal.judge.verdict import Finding, Harm
-from shoal.report.remedies import Occasion, remedies_for
+from shoal.report.remedies import remedies_for
 from shoal.scenario.results.causes import Suspect, harm_of, suspects_of
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.stores import Failover, StoreResult, join_names
@@ -17,13 +19,6 @@ FAULTS_NAMED = 2
 """With more faults, the first sentence names only the first, and stays readable."""
 LAG_S = 1.0
 """A write this soon before a fault may not have reached a replica."""
-_PRIMARY_WORDS = {
-    "redis": "master",
-    "postgres": "primary",
-    "mongodb": "primary",
-    "mysql": "primary",
-    "mariadb": "primary",
-}
 _OCCASIONS: dict[str, Occasion] = {"killed": "crash", "without power": "power failure", "restarted": "crash"}
 
 
@@ -73,9 +68,12 @@ def _describe_loss(workload: WorkloadResult, store: StoreResult, harm: Harm, res
     if not faults:
         return [f"Without any fault, {lost}."]
     failover = _failover_during(store, faults)
-    change = f"{failover.new} became {_PRIMARY_WORDS.get(store.system, 'leader')}, and " if failover else ""
+    primary = SYSTEMS[store.system].primary_word if store.system in SYSTEMS else "leader"
+    change = f"{failover.new} became {primary}, and " if failover else ""
     of_members = [fault for fault in faults if not {*_targets_of(fault)} <= _other_containers(store, result)]
-    occasions = {_occasion_of(fault) for fault in of_members} | ({"failover"} if failover else set())
+    occasions = {_occasion_of(fault) for fault in of_members}
+    if failover:
+        occasions.add("failover")
     hit = {name for fault in faults for name in _targets_of(fault)}
     return [f"After {_describe_faults(faults)}, {change}{lost}.", *remedies_for(store, occasions, hit)]
 

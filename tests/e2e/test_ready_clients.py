@@ -13,6 +13,7 @@ import yaml
 
 from shoal.cluster.live.etcd_binary import find_binary
 from shoal.databases.catalog import HTTP, SYSTEMS
+from tests.support.ready_servers import BUILDS
 from tests.support.warm_command import warm_shoal
 from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 
@@ -38,7 +39,7 @@ def passing_result(folder, scenario, variables, command=("play",)):
     [
         pytest.param(name, marks=() if name in LIGHT else pytest.mark.release)
         for name in SYSTEMS
-        if name != HTTP
+        if name != HTTP and (name in BUILDS or not SYSTEMS[name].fork_of)
     ],
 )
 def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids, crun, fuse):

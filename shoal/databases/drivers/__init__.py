@@ -1,1 +1,1 @@
-"""The session of each system. A module is imported only when a workload needs its driver."""
+"""The Session of each database, and their common parts. A driver is imported only when a run needs it."""

@@ -3,29 +3,30 @@
 import posixpath
 import re
 
-from shoal.databases.catalog import SYSTEMS
+from shoal.databases.catalog import HTTP, SYSTEM_OF_IMAGE, SYSTEM_OF_PROGRAM, SYSTEMS, are_related
 from shoal.docker.compose.deploy import Service
 from shoal.node.model.access import is_path_in_folders
 
-IMAGES = frozenset((
+_IMAGES_WITHOUT_RECORD = (
     "activemq", "activemq-artemis", "activemq-classic", "arangodb", "cassandra", "clickhouse",
-    "clickhouse-server", "cockroach", "consul", "couchbase", "couchdb", "cp-kafka", "cp-zookeeper",
-    "dragonfly", "dynamodb-local", "eclipse-mosquitto", "elasticsearch", "emqx", "etcd", "influxdb", "kafka",
-    "keydb", "mariadb", "meilisearch", "minio", "mongo", "mongodb", "mysql", "nats", "neo4j", "opensearch",
-    "percona", "pgvector", "postgis", "postgres", "postgresql", "prometheus", "pulsar", "qdrant", "rabbitmq",
-    "redis", "redpanda", "rethinkdb", "scylla", "solr", "surrealdb", "timescaledb", "typesense", "valkey",
-    "weaviate", "zookeeper",
-))  # fmt: skip
-"""The last part of an image's name, in any registry."""
-PORTS = {
-    1433: "SQL Server", 1521: "Oracle", 1883: "MQTT", 2181: "ZooKeeper", 2379: "etcd", 3306: "MySQL",
-    4222: "NATS", 5432: "PostgreSQL", 5672: "AMQP", 5984: "CouchDB", 6379: "Redis", 6650: "Pulsar",
+    "clickhouse-server", "cockroach", "couchbase", "couchdb", "cp-kafka", "dragonfly", "dynamodb-local",
+    "eclipse-mosquitto", "elasticsearch", "emqx", "influxdb", "kafka", "meilisearch", "minio", "neo4j",
+    "opensearch", "prometheus", "pulsar", "qdrant", "rabbitmq", "redpanda", "rethinkdb", "scylla", "solr",
+    "surrealdb", "typesense", "weaviate",
+)  # fmt: skip
+_PORTS_WITHOUT_RECORD = {
+    1433: "SQL Server", 1521: "Oracle", 1883: "MQTT", 5672: "AMQP", 5984: "CouchDB", 6650: "Pulsar",
     7687: "Neo4j", 9042: "Cassandra", 9092: "Kafka", 9200: "Elasticsearch", 26257: "CockroachDB",
-    27017: "MongoDB", 61616: "ActiveMQ",
+    61616: "ActiveMQ",
 }  # fmt: skip
+IMAGES = frozenset((*SYSTEM_OF_IMAGE, *_IMAGES_WITHOUT_RECORD))
+"""The last part of an image's name, in any registry."""
+PORTS = frozenset(
+    (*(record.port for record in SYSTEMS.values() if record.name != HTTP), *_PORTS_WITHOUT_RECORD)
+)
 DATA_FOLDERS = (
     *(f"{parent}/{name}" for parent in ("/var/lib", "/bitnami") for name in sorted(IMAGES)),
-    "/data/db",
+    *(folder for record in SYSTEMS.values() for folder in record.data_folders),
     "/mosquitto/data",
     "/var/opt/mssql",
 )
@@ -42,20 +43,35 @@ _COMMAND = re.compile(
 
 def system_of(service: Service) -> str:
     """Return the name of the ready client for the server that a service runs, or ""."""
-    programs = programs_of(service)
-    if "redis-sentinel" in programs or "--sentinel" in " ".join(service.get("command") or ()):
+    if _is_coordinator(service):
         return ""
-    by_image = [name for name, system in SYSTEMS.items() if image_name(service) in system.images]
-    if by_image and not _runs_only_clients(service) and not _is_job(service, SYSTEMS[by_image[0]].programs):
-        return by_image[0]
-    return next((name for name, system in SYSTEMS.items() if not programs.isdisjoint(system.programs)), "")
+    by_image = SYSTEM_OF_IMAGE.get(image_name(service))
+    if by_image and not _runs_only_clients(service) and not _is_job(service, by_image.name):
+        return by_image.name
+    return min(_systems_started_by(service), default="")
 
 
-def _is_job(service: Service, servers: tuple[str, ...]) -> bool:
+def _systems_started_by(service: Service) -> set[str]:
+    return {SYSTEM_OF_PROGRAM[name].name for name in programs_of(service) if name in SYSTEM_OF_PROGRAM}
+
+
+def _is_coordinator(service: Service) -> bool:
+    """Return whether a service runs a server that holds no data, such as a Sentinel."""
+    programs, command = programs_of(service), " ".join(service.get("command") or ())
+    for record in SYSTEMS.values():
+        if not programs.isdisjoint(record.coordinator_programs):
+            return True
+        if any(mark in command for mark in record.coordinator_marks):
+            return True
+    return False
+
+
+def _is_job(service: Service, system: str) -> bool:
     """Return whether a service runs a script of its own in a server's image, with no sign of that server."""
     program = posixpath.basename((service.get("entrypoint") or service.get("command") or [""])[0])
     is_script = service.get("entrypoint") or program in SHELL_WORDS or program.endswith(".sh")
-    starts_server = program == "docker-entrypoint.sh" or not programs_of(service).isdisjoint(servers)
+    names_server = any(are_related(system, started) for started in _systems_started_by(service))
+    starts_server = program == "docker-entrypoint.sh" or names_server
     serves = service.get("ports") or service.get("expose") or _has_data_mount(service)
     return bool(is_script and not (starts_server or serves))
 
@@ -94,8 +110,8 @@ def _runs_only_clients(service: Service) -> bool:
 
 def is_client_program(program: str) -> bool:
     """Return whether a program is a server's client, such as psql or mongodump."""
-    clients = ("mariadb", "mongo", "mongosh", "mysql", "mysqladmin", "pg_isready", "pg_prove", "psql")
-    return program in clients or program.endswith(("-cli", "dump", "dumpall", "restore"))
+    is_listed = any(program in record.client_programs for record in SYSTEMS.values())
+    return is_listed or program.endswith(("-cli", "dump", "dumpall", "restore"))
 
 
 def programs_of(service: Service) -> set[str]:

@@ -41,9 +41,9 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
         }
         raise _unplayable_error(missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}"))
     for spec in scenario.traffic:
-        if spec.system and find_spec(driver := SYSTEMS[spec.system].driver) is None:
+        if spec.system and find_spec(library := SYSTEMS[spec.system].library) is None:
             raise Unsupported(
-                f"the client of {spec.system} needs the Python package {driver}: {python_packages_advice()}"
+                f"the client of {spec.system} needs the Python package {library}: {python_packages_advice()}"
             )
     if not is_guest and data_folders.has_data_folders(scenario):
         try:

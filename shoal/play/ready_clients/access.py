@@ -7,13 +7,13 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from shoal.databases.credentials import Login
+from shoal.databases.processes import ports_to_try
 from shoal.databases.session import LoginUnusable, NoEffect, Session
 from shoal.docker.deployment.processes import read_processes
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.play.ready_clients.connection import CallResult, ServerConnection
 from shoal.play.ready_clients.logins import find_logins
-from shoal.play.ready_clients.programs import ports_to_try
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed, Unsupported

@@ -2,15 +2,22 @@
 
 import asyncio
 import contextlib
-import pkgutil
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, NamedTuple
 
-from shoal.databases.catalog import HTTP
+from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.databases.credentials import Login
-from shoal.databases.session import LoginUnusable, NoEffect, NotANumber, Session, Tunnels, Unconfirmed
+from shoal.databases.session import (
+    LoginUnusable,
+    NoEffect,
+    NotANumber,
+    Session,
+    Tunnels,
+    Unconfirmed,
+    load_driver,
+)
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -18,18 +25,6 @@ from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.interface import Testbed, Unsupported
 lazy from shoal.play.ready_clients.http_store import HttpStoreSession
 
-SESSIONS = {
-    "consul": "consul:ConsulSession",
-    "etcd": "etcd:EtcdSession",
-    "mariadb": "mysql:MysqlSession",
-    "mongodb": "mongodb:MongodbSession",
-    "mysql": "mysql:MysqlSession",
-    "nats": "nats:NatsSession",
-    "postgres": "postgres:PostgresSession",
-    "redis": "redis:RedisSession",
-    "zookeeper": "zookeeper:ZookeeperSession",
-}
-"""The module in drivers/ and the class of each system."""
 CONNECT_S = 2.0
 """The least timeout for connecting and logging in."""
 RECONNECT_S = 0.25
@@ -125,7 +120,7 @@ class ServerConnection:
 def _session_class_of(system: str) -> Callable[[ScenarioTraffic, Login, Tunnels], Session]:
     if system == HTTP:
         return HttpStoreSession
-    return pkgutil.resolve_name(f"shoal.databases.drivers.{SESSIONS[system]}")
+    return load_driver(SYSTEMS[system])
 
 
 def _attempt(work: Callable[[Session], object], session: Session) -> CallResult:

@@ -9,14 +9,16 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
+from shoal.databases.catalog import SYSTEMS
 from shoal.databases.credentials import Login
+from shoal.databases.processes import server_processes
 from shoal.databases.session import NoEffect, Session
 from shoal.docker.deployment.processes import read_processes, read_unwatched_files
 from shoal.docker.deployment.stores import Member, WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.play.ready_clients.access import ServerAccess
+from shoal.play.ready_clients.data_places import data_places
 from shoal.play.ready_clients.outer_settings import read_outer_settings
-from shoal.play.ready_clients.programs import CLOSES_DATA_FILES, data_places, server_processes
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.system.machine import timeouts
@@ -100,7 +102,9 @@ class MemberSearch:
         data = normalize_folder_paths(self._docker.containers[name].spec.data)
         asked = await access.call(name, [member.login], lambda server: server.read_settings())
         outer = await read_outer_settings(system, name, processes, self._testbed, self._docker)
-        written = await read_unwatched_files(self._docker, name) if system in CLOSES_DATA_FILES else None
+        written = (
+            await read_unwatched_files(self._docker, name) if SYSTEMS[system].closes_data_files else None
+        )
         places = tuple(
             data_places(system, name, processes, inspected, data, written.ages_s if written else ())
         )

@@ -11,7 +11,7 @@ from functools import partial
 from typing import NamedTuple
 
 from shoal.databases.catalog import HTTP
-from shoal.databases.session import AccessDenied, LoginUnusable, RoleHidden, Session
+from shoal.databases.session import AccessDenied, LoginUnusable, RoleHidden, Session, WorkloadOptions
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.play.ready_clients.access import Attempt, ServerAccess
@@ -86,7 +86,7 @@ async def prepare_store(
         members.disconnect()
 
 
-def _store_name(spec: ScenarioTraffic, number: int) -> str:
+def _store_name(spec: WorkloadOptions, number: int) -> str:
     return f"shoal_{spec.model.replace('-', '_')}_{number}"
 
 

@@ -5,7 +5,7 @@ import contextlib
 import json
 import socket
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.system.machine import timeouts
@@ -19,16 +19,22 @@ REPLY_BYTES_MAX = 1 << 18
 
 @dataclass(frozen=True, slots=True)
 class PortProbe:
-    """Asks what listens at a port. Each request has a connection of its own."""
+    """Asks what listens at a port. Each request has a connection of its own.
+
+    It sends a request only once, so that the handshakes of several databases can share the reply.
+    """
 
     container: str
     port: int
     testbed: Testbed
     docker: DockerClient
+    _replies: dict[bytes, bytes] = field(default_factory=dict, init=False)
 
     async def exchange(self, request: bytes, is_whole: Callable[[bytes], bool] = bool) -> bytes:
         """Send a request, and return the reply once it ``is_whole``, ends or pauses. Raises Unsupported."""
-        return await asyncio.to_thread(self._exchange, request, is_whole)
+        if request not in self._replies:
+            self._replies[request] = await asyncio.to_thread(self._exchange, request, is_whole)
+        return self._replies[request]
 
     async def get_json(self, path: str) -> object:
         """Return the JSON body of an HTTP response; None if there is no such response."""

@@ -23,8 +23,6 @@ SLOW_FAILOVER_S = 20
 refuses the next failover until it has a synchronous standby again."""
 RESTS_IN_SEED = 4
 """How many of the longest rests a seed of such a system lasts."""
-CONSISTENCIES = {"mongodb": "default"}
-"""Where the ready client would otherwise ask for more than the operator's settings give to any client."""
 
 
 def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = True) -> Scenario:
@@ -38,7 +36,8 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
         dict.fromkeys(name for store in stores for name in (*store.coordinators, *store.peers))
     )
     needs_calm = any(
-        store.coordinators or (store.system == "redis" and store.members[1:]) for store in stores
+        store.coordinators or (SYSTEMS[store.system].replicates_late and store.members[1:])
+        for store in stores
     )
     chaos = ScenarioChaos(
         containers=tuple(name for store in stores for name in store.members),
@@ -75,7 +74,7 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
 
 
 def _workloads_of(store: FoundStore) -> Iterator[ScenarioTraffic]:
-    system, consistency = store.system, CONSISTENCIES.get(store.system)
+    system, consistency = store.system, SYSTEMS[store.system].derived_consistency
     yield ScenarioTraffic(
         source=store.routers or store.members, model="set", system=system, consistency=consistency
     )

@@ -8,11 +8,9 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace
 
+from shoal.databases.catalog import SYSTEMS, are_related
 from shoal.play.survey.handshakes import Answer
 from shoal.scenario.results.survey import FoundStore
-
-COORDINATION_SYSTEMS = ("consul", "etcd", "zookeeper")
-"""A cluster of these systems that another store calls is that store's coordinator."""
 
 
 def group_servers(servers: Mapping[str, Answer], calls: Collection[tuple[str, str]]) -> list[FoundStore]:
@@ -20,23 +18,29 @@ def group_servers(servers: Mapping[str, Answer], calls: Collection[tuple[str, st
     inner = {name: answer for name, answer in servers.items() if answer.part not in ("proxy", "no store")}
     stores = [_store_of(names, inner) for names in _clusters(inner, calls)]
     stores = [store for store in stores if store.members]
-    data_stores = [store for store in stores if store.system not in COORDINATION_SYSTEMS]
+    data_stores = [store for store in stores if not SYSTEMS[store.system].coordinates_others]
     for service in [store for store in stores if store not in data_stores]:
         for place, store in enumerate(data_stores):
             if any(caller in store.members and callee in service.members for caller, callee in calls):
                 data_stores[place] = replace(store, coordinators=(*store.coordinators, *service.members))
     used = {name for store in data_stores for name in store.coordinators}
     alone = [
-        store for store in stores if store.system in COORDINATION_SYSTEMS and used.isdisjoint(store.members)
+        store
+        for store in stores
+        if SYSTEMS[store.system].coordinates_others and used.isdisjoint(store.members)
     ]
     return data_stores + alone
 
 
 def _clusters(servers: Mapping[str, Answer], calls: Collection[tuple[str, str]]) -> list[list[str]]:
-    """Return the groups of servers of one system that are connected by calls."""
+    """Return the groups of servers of one family that are connected by calls."""
     cluster_of = {name: {name} for name in servers}
     for caller, callee in calls:
-        if caller in servers and callee in servers and servers[caller].system == servers[callee].system:
+        if (
+            caller in servers
+            and callee in servers
+            and are_related(servers[caller].system, servers[callee].system)
+        ):
             joined = cluster_of[caller] | cluster_of[callee]
             cluster_of |= dict.fromkeys(joined, joined)
     return [list(names) for names in sorted({tuple(sorted(cluster)) for cluster in cluster_of.values()})]
@@ -44,8 +48,10 @@ def _clusters(servers: Mapping[str, Answer], calls: Collection[tuple[str, str]])
 
 def _store_of(names: list[str], servers: Mapping[str, Answer]) -> FoundStore:
     members = tuple(name for name in names if servers[name].part == "member")
+    systems = {servers[name].system for name in members}
     return FoundStore(
-        system=servers[names[0]].system,
+        # A cluster in the middle of a migration to a fork gets the client of the origin.
+        system=systems.pop() if len(systems) == 1 else SYSTEMS[servers[names[0]].system].family,
         members=members,
         routers=tuple(name for name in names if servers[name].part == "router"),
         coordinators=tuple(name for name in names if name not in members),

@@ -7,12 +7,14 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.databases.catalog import SYSTEMS, are_related, server_programs_of
+from shoal.databases.processes import systems_in
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient, ok
 from shoal.node.model.gaps import Gap
 from shoal.node.model.mount import KEPT
+from shoal.play.ready_clients.data_places import data_places
 from shoal.play.ready_clients.preparation import prepare_store
-from shoal.play.ready_clients.programs import SERVER_PROGRAMS, data_places
 from shoal.play.survey.servers import POLL_S, ServerFinder
 from shoal.scenario.results.stores import DataPlace, join_names, peers_of_members
 from shoal.scenario.results.survey import FoundStore, Survey
@@ -26,8 +28,6 @@ PROXY_S = 25.0
 """How long a proxy may take to find the primary."""
 ROUNDS_MAX = 3
 """A cluster can grow while it is inspected. If it still does after these rounds, the last result counts."""
-FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electionTimeoutMillis": 0.001}
-"""The settings that say when a primary counts as dead, with their units in seconds."""
 SYSTEM_FOLDERS = ("/", "/etc", "/home", "/opt", "/run", "/usr", "/usr/local", "/var", "/var/lib")
 """These hold too much else to become a data folder."""
 REST = "play the saved scenario to judge only the rest"
@@ -122,10 +122,10 @@ class _StoreInspector:
 
     async def with_silent_servers(self, store: FoundStore) -> FoundStore:
         """Add the servers that have not come up. A search of the others would not test the cluster."""
-        finder, programs = self._finder, SERVER_PROGRAMS[store.system]
+        finder = self._finder
         silent = []
         for name in (name for name in finder.names if name not in finder.servers):
-            runs_server = name in finder.expected and SERVER_PROGRAMS[finder.expected[name]] == programs
+            runs_server = name in finder.expected and are_related(finder.expected[name], store.system)
             if runs_server or await self._is_failed_server(name, store):
                 silent.append(name)
         if not silent:
@@ -146,7 +146,7 @@ class _StoreInspector:
             member and (member["Image"], member["Path"]) == (inspected["Image"], inspected["Path"])
             for member in members
         )
-        return has_same_program or not set(words).isdisjoint(SERVER_PROGRAMS[store.system])
+        return has_same_program or not set(words).isdisjoint(server_programs_of(store.system))
 
     async def _find_data_in_real_folder(self, store: FoundStore) -> str:
         """Say which member works in a folder of the user, which got no private copy; "" if none does."""
@@ -190,12 +190,12 @@ class _StoreInspector:
         """Return whether a container speaks a store's protocol. A proxy does so only once it has a server."""
         finder = self._finder
         if answer := finder.servers.get(name):
-            return answer.part == "proxy" and answer.system == store.system
+            return answer.part == "proxy" and are_related(answer.system, store.system)
         # A proxy may first have to learn the members from the coordinators.
         parts = {*store.members, *store.coordinators}
         calls_store = any(caller == name and callee in parts for caller, callee in finder.calls)
         deadline = timeouts.Deadline(PROXY_S)
-        while finder.containers[name].ports and not finder.systems_run_by(name):
+        while finder.containers[name].ports and not systems_in(finder.containers[name]):
             if await finder.speaks(name, store.system):
                 return True
             if deadline.is_over() or not calls_store:
@@ -226,12 +226,8 @@ def folder_for_volume(folder: str, added: Collection[str]) -> str:
 
 
 def _failover_s(store: WorkloadStore) -> float:
-    times_s = [
-        int(value) * FAILOVER_SETTINGS[name]
-        for member in store.members.values()
-        for name, value in member.settings.items()
-        if name in FAILOVER_SETTINGS
-        and value.isdecimal()
-        and (store.shards or name != "cluster-node-timeout")
-    ]
-    return max(times_s, default=0.0)
+    setting = SYSTEMS[store.spec.system].failover_setting
+    if setting is None or (setting.needs_shards and not store.shards):
+        return 0.0
+    values = [member.settings.get(setting.name, "") for member in store.members.values()]
+    return max((int(value) * setting.unit_s for value in values if value.isdecimal()), default=0.0)

@@ -4,14 +4,15 @@ import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
 
+from shoal.databases.catalog import IN_HANDSHAKE_ORDER, SYSTEMS, family_of
+from shoal.databases.processes import managed_system_in, only_coordinates, ports_to_try, systems_in
+from shoal.databases.record import Database
 from shoal.docker.deployment.processes import read_processes
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.processes import ContainerProcesses
-from shoal.play.ready_clients.outer_settings import ports_of_patroni
 from shoal.play.ready_clients.probing import PortProbe
-from shoal.play.ready_clients.programs import ports_to_try, server_processes
 from shoal.play.survey.grouping import group_servers
-from shoal.play.survey.handshakes import HANDSHAKES, Answer, recognize
+from shoal.play.survey.handshakes import Answer, recognize
 from shoal.scenario.results.survey import FoundStore
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Testbed
@@ -40,7 +41,7 @@ class ServerFinder:
         self.calls: set[tuple[str, str]] = set()
         """Each (caller, callee)."""
         self.expected: dict[str, str] = {}
-        """The system of each container that has run a server's program, or Patroni."""
+        """The system of each container that has run a server's program, or its manager."""
         self._attempts: Counter[tuple[str, int]] = Counter()
 
     async def wait_for_stores(self) -> list[FoundStore]:
@@ -69,21 +70,17 @@ class ServerFinder:
         }
         return group_servers(self._with_own_parts(), self.calls)
 
-    def systems_run_by(self, name: str) -> list[str]:
-        """Return the systems whose server programs run in a container."""
-        return [system for system in HANDSHAKES if server_processes(system, self.containers[name])]
-
     async def speaks(self, name: str, system: str) -> bool:
         """Return whether any port of a container answers as a system does."""
         ports = self.containers[name].ports[:PORTS_MAX]
-        return any(await asyncio.gather(*(self._ask_port(name, port, [system]) for port in ports)))
+        return any(await asyncio.gather(*(self._ask_port(name, port, family_of(system)) for port in ports)))
 
     def _with_own_parts(self) -> dict[str, Answer]:
-        """Take an unknown program for a server of its own, unless a known server of its system runs too."""
-        known = {answer.system for answer in self.servers.values() if answer.part == "member"}
+        """Take an unknown program for a server of its own, unless a known server of its family runs too."""
+        known = {SYSTEMS[answer.system].family for answer in self.servers.values() if answer.part == "member"}
         return {
             name: answer._replace(part="member")
-            if answer.part == "proxy" and answer.system not in known
+            if answer.part == "proxy" and SYSTEMS[answer.system].family not in known
             else answer
             for name, answer in self.servers.items()
         }
@@ -93,14 +90,16 @@ class ServerFinder:
         if not container.processes:  # it has exited
             self.servers.pop(name, None)
             return
-        systems = self.systems_run_by(name)
-        if systems or ports_of_patroni(container):
-            self.expected[name] = "postgres" if ports_of_patroni(container) else systems[0]
+        systems, managed = systems_in(container), managed_system_in(container)
+        if systems or managed:
+            self.expected[name] = managed or systems[0]
         # Known servers are asked each time, because MongoDB learns only later that it is an arbiter.
         for system in systems:
             for port in [port for port in ports_to_try(system, container) if port in container.ports]:
-                answer = answer or await self._ask_port(name, port, [system])
-        if answer and _runs_sentinel(container):  # with a password, it does not tell its role
+                answer = answer or await self._ask_port(name, port, family_of(system))
+        if answer and only_coordinates(
+            answer.system, container
+        ):  # with a password, it does not tell its role
             answer = answer._replace(part="coordinator")
         if name not in self.expected and name not in self.servers:
             answer = await self._ask_unknown_program(name)
@@ -112,12 +111,12 @@ class ServerFinder:
         ports = self.containers[name].ports[:PORTS_MAX]
         ports = [port for port in ports if self._attempts[name, port] < ATTEMPTS_MAX]
         self._attempts.update((name, port) for port in ports)
-        answers = await asyncio.gather(*(self._ask_port(name, port, list(HANDSHAKES)) for port in ports))
+        answers = await asyncio.gather(*(self._ask_port(name, port, IN_HANDSHAKE_ORDER) for port in ports))
         answer = next(filter(None, answers), None)
         return answer._replace(part="proxy") if answer and answer.part == "member" else answer
 
-    async def _ask_port(self, name: str, port: int, systems: Sequence[str]) -> Answer | None:
-        return await recognize(PortProbe(name, port, self._testbed, self._docker), systems)
+    async def _ask_port(self, name: str, port: int, records: Sequence[Database]) -> Answer | None:
+        return await recognize(PortProbe(name, port, self._testbed, self._docker), records)
 
     def _may_be_incomplete(self, stores: Sequence[FoundStore]) -> bool:
         """Return whether a server may still start, or join a cluster."""
@@ -131,9 +130,3 @@ class ServerFinder:
             for name, answer in self.servers.items()
         )
         return has_stray or len({store.system for store in stores}) < len(stores)
-
-
-def _runs_sentinel(container: ContainerProcesses) -> bool:
-    """Return whether all processes of Redis in a container are Sentinels, which say so in their titles."""
-    servers = server_processes("redis", container)
-    return bool(servers) and all("[sentinel]" in " ".join(server.command) for server in servers)

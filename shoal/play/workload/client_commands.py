@@ -6,7 +6,7 @@ import math
 from collections import deque
 from collections.abc import Sequence
 
-from shoal.databases.shells import strip_redis_redirect_lines
+from shoal.databases.catalog import strip_shell_notices
 from shoal.docker.deployment.commands import COMMAND_S, STARTING_S
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
@@ -209,7 +209,7 @@ class PersistentClientProcess:
     async def _read_reply(self, channel: ExecStreams, timeout_s: float) -> str | None:
         end, deadline = self._ends.popleft(), self._testbed.now() + timeout_s
         while (output := await channel.read_until(end, timeout_s)) is not None:
-            if reply := strip_redis_redirect_lines(output.decode(errors="replace")):
+            if reply := strip_shell_notices(output.decode(errors="replace")):
                 return reply.removesuffix(end.decode()) if self._echo else reply
             timeout_s = deadline - self._testbed.now()
         return None

@@ -9,7 +9,7 @@ Any other outcome is unknown.
 import re
 from typing import Any, NamedTuple
 
-from shoal.databases.shells import strip_redis_redirect_lines
+from shoal.databases.catalog import strip_shell_notices
 from shoal.judge import Outcome
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import ScenarioCommand
@@ -103,7 +103,7 @@ def interpret_reply(
     """
     if not 0 <= code < INTERRUPTED:
         return OperationReply(Outcome.UNKNOWN)
-    stdout = strip_redis_redirect_lines(stdout)
+    stdout = strip_shell_notices(stdout)
     text, aside = (stdout, stderr) if stdout.strip() else (stderr or stdout, "")
     is_ok = bool(command.ok_pattern and _output_matches_pattern(command.ok_pattern, stdout, stderr))
     if command.failed_pattern and _output_matches_pattern(command.failed_pattern, stdout, stderr):

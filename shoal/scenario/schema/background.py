@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
-from shoal.databases.catalog import LOGIN_KEYS, SYSTEMS
-from shoal.databases.shells import KNOWN_CLIENTS, DatabaseClientPreset
+from shoal.databases.catalog import SHELLS, SYSTEMS
+from shoal.databases.record import LOGIN_KEYS, Shell
 from shoal.judge.isolation.levels import LEVELS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.operations import ScenarioCarry
@@ -35,11 +35,9 @@ class ScenarioClient(Struct, frozen=True, kw_only=True):
     Without it, each reply is one line."""
 
     @property
-    def database_client_preset(self) -> DatabaseClientPreset:
+    def database_client_preset(self) -> Shell:
         """The built-in settings for this client program, such as psql; empty settings if it is unknown."""
-        return KNOWN_CLIENTS.get(
-            self.command[0].rpartition("/")[2] if self.command else "", DatabaseClientPreset()
-        )
+        return SHELLS.get(self.command[0].rpartition("/")[2] if self.command else "", Shell())
 
 
 class ScenarioSetup(Struct, frozen=True, kw_only=True):

@@ -3,7 +3,8 @@
 import re
 from collections.abc import Iterator
 
-from shoal.databases.catalog import HTTP, LOGIN_KEYS, SYSTEMS
+from shoal.databases.catalog import HTTP, SYSTEMS
+from shoal.databases.record import LOGIN_KEYS
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
 from shoal.scenario.schema.background import SYSTEM_KEYS, ScenarioTraffic

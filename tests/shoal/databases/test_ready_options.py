@@ -74,6 +74,6 @@ def test_a_missing_driver_is_named_before_anything_starts(system, monkeypatch):
         f"title: t\ncompose: c.yaml\nlasts: 1s\ntraffic: [{{system: {system}, model: set, from: db}}]"
     )
     check_scenario_is_playable(scenario, is_guest=True)
-    monkeypatch.setitem(sys.modules, SYSTEMS[system].driver, None)
+    monkeypatch.setitem(sys.modules, SYSTEMS[system].library, None)
     with pytest.raises(Unsupported, match=f"{system} needs the Python package .*make runtime"):
         check_scenario_is_playable(scenario, is_guest=True)

@@ -19,7 +19,7 @@ from shoal.play.ready_clients import connection
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from tests.support.loopback_tunnels import connect_on_loopback
-from tests.support.ready_servers import LOGINS, PASSWORD, running_server
+from tests.support.ready_servers import BUILDS, LOGINS, PASSWORD, running_server
 from tests.support.waiting import TIMEOUT_S, until
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
@@ -144,7 +144,9 @@ async def check_refusals_of_redis(server, connect):
     await send("REPLICAOF", "NO", "ONE")
 
 
-@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != HTTP])
+@pytest.mark.parametrize(
+    "system", [name for name in SYSTEMS if name != HTTP and (name in BUILDS or not SYSTEMS[name].fork_of)]
+)
 async def test_a_client_tells_confirmed_failed_and_unknown_operations_apart(system, connect, tmp_path):
     with running_server(system, tmp_path) as server:
         await check_models(server, connect)

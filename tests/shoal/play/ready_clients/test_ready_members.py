@@ -4,11 +4,12 @@ import random
 
 import pytest
 
+from shoal.databases.catalog import SYSTEMS
+from shoal.databases.processes import ports_to_try
 from shoal.databases.session import MemberState
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
-from shoal.play.ready_clients.login_files import logins_in_file
+from shoal.play.ready_clients.data_places import data_places
 from shoal.play.ready_clients.primaries import PrimaryRecord
-from shoal.play.ready_clients.programs import data_places, ports_to_try
 
 INSPECTED = {
     "HostConfig": {"Mounts": [{"Source": "kept"}], "Tmpfs": {"/run": ""}},
@@ -81,7 +82,7 @@ def test_a_data_folder_is_where_the_server_writes(system, server, folder, storag
     ],
 )
 def test_a_configuration_file_gives_its_logins(system, text, logins):
-    assert logins_in_file(system, text) == logins
+    assert list(SYSTEMS[system].logins_in_file(text)) == logins
 
 
 @pytest.mark.parametrize("seed", range(30))

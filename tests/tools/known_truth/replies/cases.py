@@ -9,10 +9,10 @@ from shoal.databases.catalog import SYSTEMS
 PAIRS = [
     (system, model)
     for system in SYSTEMS
-    if system not in ("http", "mariadb")
+    if system != "http" and not SYSTEMS[system].fork_of
     for model in SYSTEMS[system].models
 ]
-"""Each driver with each of its models. MariaDB has MySQL's driver."""
+"""Each driver with each of its models. A fork, such as MariaDB, builds on its origin's driver."""
 WRONG_VALUES: dict[str, tuple[bytes | None, str]] = {
     "a wrong number": (b"987654321", "987654321"),
     "a negative number": (b"-987654", "-987654"),
