@@ -2,11 +2,7 @@
 
 from collections.abc import Sequence
 
-from shoal.cluster.node_containers import (
-    container_name_from_list_entry,
-    list_node_containers,
-    task_and_service_names,
-)
+from shoal.cluster.node_containers import list_node_containers, task_and_service_names
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.docker.compose.replicas import ALL, describe_unaffected_replicas, expand_container_lists
 from shoal.scenario.schema.step import FaultStep
@@ -32,15 +28,13 @@ def expand_compose_service_names(
     projects: dict[str, dict[str, list[str]]] = {}
     for entry in entries:
         for container in sorted(
-            list_node_containers(entry, ended=True) or (), key=container_name_from_list_entry
+            list_node_containers(entry, ended=True) or (), key=lambda container: container.name
         ):
-            taken.update((container_name_from_list_entry(container), *task_and_service_names(container)))
-            labels = container["Labels"] or {}
+            taken.update((container.name, *task_and_service_names(container)))
+            labels = container.labels
             if labels.get(f"{LABEL}oneoff") == "False" and f"{LABEL}service" in labels:
                 replicas = projects.setdefault(labels.get(f"{LABEL}project", ""), {})
-                replicas.setdefault(labels[f"{LABEL}service"] + ALL, []).append(
-                    container_name_from_list_entry(container)
-                )
+                replicas.setdefault(labels[f"{LABEL}service"] + ALL, []).append(container.name)
     meant = {}
     for name in named:
         pattern = name.removesuffix(ALL) + ALL

@@ -10,7 +10,6 @@ import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
-from urllib.parse import quote
 
 import click
 from msgspec.structs import fields
@@ -27,13 +26,11 @@ from shoal.cli.output import (
     warn_of_slow_path,
 )
 from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE_OR_SITE, SPAN, TIME
-from shoal.cluster.node_containers import (
-    container_name_from_list_entry,
-    list_node_containers,
-    task_and_service_names,
-)
+from shoal.cluster.node_containers import list_node_containers, task_and_service_names
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
@@ -294,7 +291,7 @@ def _possible_hosts_by_container(
         for name, nodes in homes.items():
             if any(name in task_and_service_names(container) for container in listed or ()):
                 nodes += [candidate.config.name for candidate in entries]
-            elif listed is None or name in map(container_name_from_list_entry, listed):
+            elif listed is None or any(container.name == name for container in listed):
                 nodes.append(node)
     if missing := next((name for name, nodes in homes.items() if not nodes), None):
         known = suggested_command("ps --all", cluster.name)
@@ -316,20 +313,19 @@ def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Se
     for network in networks:
         if network == LAN or network.isdecimal():
             continue
-        path = f"/networks/{quote(network, safe='')}"
         try:
             try:
-                shown = engine.request_json("GET", path)
+                shown = engine.send(api.networks.inspect(network))
             except EngineApiError:  # a worker shows an unused overlay only by scope
-                shown = engine.request_json("GET", path, scope="swarm")
+                shown = engine.send(api.networks.inspect(network, scope="swarm"))
         except EngineApiError as error:
-            if entry.no_access and not error.status:
+            if entry.no_access and not (error.status or error.is_late):
                 click.echo(f'Shoal cannot check that the network "{network}" exists: {error}.', err=True)
                 continue
             raise ClusterError(f"{entry.config.name}: {error}") from None
-        if shown["Name"] != network:  # Docker finds networks by id, too; faults do not
-            raise ClusterError(f"a fault finds a network by its name: write --network {shown['Name']}")
-        if shown["Driver"] in ("bridge", "macvlan", "ipvlan") and Plane.CONTAINERS not in planes:
+        if shown.name != network:  # Docker finds networks by id, too; faults do not
+            raise ClusterError(f"a fault finds a network by its name: write --network {shown.name}")
+        if shown.driver in ("bridge", "macvlan", "ipvlan") and Plane.CONTAINERS not in planes:
             raise ClusterError(
                 f'"{network}" is not an overlay, so hosts cannot identify its packets: add --plane containers'
             )

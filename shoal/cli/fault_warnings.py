@@ -3,13 +3,11 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from shoal.cluster.node_containers import (
-    container_name_from_list_entry,
-    list_node_containers,
-    task_and_service_names,
-)
+from shoal.cluster.node_containers import list_node_containers, task_and_service_names
 from shoal.cluster.record import NodeEntry
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.kinds import Plane
 from shoal.node.config import DATA_PORT
@@ -34,21 +32,16 @@ def _shared_namespace_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
         return
     for entry in entries:
         for container in list_node_containers(entry) or ():
-            mode = container["HostConfig"]["NetworkMode"]
-            if named.isdisjoint(
-                (container_name_from_list_entry(container), *task_and_service_names(container))
-            ):
+            mode = container.host_config.network_mode
+            if named.isdisjoint((container.name, *task_and_service_names(container))):
                 continue
             if mode == "host":
                 yield (
-                    f'"{container_name_from_list_entry(container)}" uses the network of {entry.config.name}: '
+                    f'"{container.name}" uses the network of {entry.config.name}: '
                     "the fault also hits all other programs in that network."
                 )
             elif mode.startswith("container:"):
-                yield (
-                    f'"{container_name_from_list_entry(container)}" uses the network of another container: '
-                    "the fault hits both."
-                )
+                yield (f'"{container.name}" uses the network of another container: the fault hits both.')
 
 
 def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
@@ -61,12 +54,10 @@ def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
         return
     ports = set()
     for entry in entries:
-        with contextlib.suppress(EngineApiError, KeyError):  # only a manager knows it
-            ports.add(
-                EngineClient(entry.config.socket_path).request_json("GET", "/info")["Swarm"]["Cluster"][
-                    "DataPathPort"
-                ]
-            )
+        with contextlib.suppress(EngineApiError):
+            swarm = EngineClient(entry.config.socket_path).send(api.system.info()).swarm
+            if swarm.cluster:  # only a manager knows it
+                ports.add(swarm.cluster.data_path_port)
     if ports and ports.isdisjoint(step.ports):
         yield f"The swarm's data path port is {min(ports)}/udp, so the fault does not hit its VXLAN."
 
@@ -93,7 +84,7 @@ def _no_target_warnings(
             name
             for listed in running.values()
             for container in listed or ()
-            for name in (container_name_from_list_entry(container), *task_and_service_names(container))
+            for name in (container.name, *task_and_service_names(container))
         }
         yield from (
             f'"{name}" does not run: the fault acts when it does.' for name in named if name not in names

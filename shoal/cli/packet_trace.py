@@ -23,7 +23,9 @@ from shoal.cluster.capture.probe import PING_BYTES, Probe, address_resolution, d
 from shoal.cluster.capture.reasons import explain_hop
 from shoal.cluster.connections import connect_node
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane
@@ -194,14 +196,14 @@ def _temporary_tools_container(engine: EngineClient, container: str) -> Iterator
     This lets `shoal trace` work even if the user's image lacks those tools. Yield the helper's id, and remove
     the helper when the `with` block ends.
     """
-    state = engine.request_json("GET", f"/containers/{container}/json")
-    network = f"container:{state['Id']}"
+    state = engine.send(api.containers.inspect(container))
+    network = f"container:{state.id}"
     tools = engine.create_container(TOOLS_IMAGE, ["sleep", str(TOOLS_S)], network=network)
     try:
-        engine.request_json("POST", f"/containers/{tools}/start")
+        engine.send(api.containers.start(tools))
         yield tools
     finally:
-        engine.request_json("DELETE", f"/containers/{tools}", force=1)
+        engine.send(api.containers.remove(tools, force=True))
 
 
 def _resolve_destination(engine: EngineClient, container: str, tools: str, destination: str) -> str:
@@ -215,11 +217,11 @@ def _resolve_destination(engine: EngineClient, container: str, tools: str, desti
 
 
 def _sandbox_name(engine: EngineClient, container: str) -> str:
-    seen = engine.request_json("GET", f"/containers/{container}/json")
-    mode, _, owner = seen["HostConfig"]["NetworkMode"].partition(":")
+    seen = engine.send(api.containers.inspect(container))
+    mode, _, owner = seen.host_config.network_mode.partition(":")
     if mode == "container" and owner:
         return _sandbox_name(engine, owner)
-    return HOST if mode == "host" else str(seen["Name"]).lstrip("/")
+    return HOST if mode == "host" else seen.name
 
 
 class PacketHopCollector:

@@ -11,7 +11,7 @@ from shoal.node.model.times import parse_duration
 from shoal.node.settings import parse_size_in_bytes
 from shoal.scenario.schema import values
 from shoal.system.advice.suggestions import DEFAULT_CLUSTER
-lazy from shoal.cluster.node_containers import container_name_from_list_entry, list_node_containers
+lazy from shoal.cluster.node_containers import list_node_containers
 
 
 class QuantityParam(click.ParamType[Any]):
@@ -93,9 +93,7 @@ def _host_and_site_names(ctx: click.Context) -> list[str]:
 
 def _container_names(ctx: click.Context) -> list[str]:
     found = (
-        container_name_from_list_entry(container)
-        for entry in _cluster_nodes(ctx)
-        for container in list_node_containers(entry) or ()
+        container.name for entry in _cluster_nodes(ctx) for container in list_node_containers(entry) or ()
     )
     return sorted(set(found))
 

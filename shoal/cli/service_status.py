@@ -4,22 +4,22 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.api.services import Service, Task
 
 COLUMNS = ("SERVICE", "MODE", "RUNNING", "IMAGE", "TASKS ON", "UPDATE")
-_RUNNING = '{"desired-state":["running"]}'
+_RUNNING = {"desired-state": ["running"]}
 
 
 def fetch_services(managers: Sequence[EngineClient]) -> list[dict[str, Any]]:
     """Return the services sorted by name, from the first manager that responds."""
     for engine in managers:
         try:
-            found = engine.request_json("GET", "/services?status=true&stale=1")
-            tasks = engine.request_json("GET", f"/tasks?filters={_RUNNING}&stale=1") if found else []
-            names = {
-                node["ID"]: node["Description"]["Hostname"]
-                for node in engine.request_json("GET", "/nodes?stale=1")
-            }
+            found = engine.send(api.services.ls(status=True).stale())
+            tasks = engine.send(api.services.tasks(_RUNNING).stale()) if found else []
+            names = {node.id: node.description.hostname for node in engine.send(api.swarm.nodes().stale())}
         except EngineApiError:
             continue
         return sorted(
@@ -28,21 +28,16 @@ def fetch_services(managers: Sequence[EngineClient]) -> list[dict[str, Any]]:
     return []
 
 
-def _service_json(
-    service: dict[str, Any], tasks: list[dict[str, Any]], names: dict[str, str]
-) -> dict[str, Any]:
-    spec, status = service["Spec"], service.get("ServiceStatus", {})
-    own = [
-        task for task in tasks if (task["ServiceID"], task["Status"]["State"]) == (service["ID"], "running")
-    ]
+def _service_json(service: Service, tasks: list[Task], names: dict[str, str]) -> dict[str, Any]:
+    own = [task for task in tasks if task.service_id == service.id and task.status.state == "running"]
     return {
-        "name": spec["Name"],
-        "mode": next(iter(spec["Mode"])).lower(),
-        "running": status.get("RunningTasks", 0),
-        "desired": status.get("DesiredTasks", 0),
-        "image": spec["TaskTemplate"]["ContainerSpec"]["Image"].partition("@")[0],
-        "nodes": dict(sorted(Counter(names.get(task["NodeID"], "?") for task in own).items())),
-        "update": service.get("UpdateStatus", {}).get("State", ""),
+        "name": service.spec.name,
+        "mode": next(iter(service.spec.mode)).lower(),
+        "running": service.service_status.running_tasks,
+        "desired": service.service_status.desired_tasks,
+        "image": service.spec.task_template.container_spec.image.partition("@")[0],
+        "nodes": dict(sorted(Counter(names.get(task.node_id, "?") for task in own).items())),
+        "update": service.update_status.state,
     }
 
 

@@ -1,16 +1,18 @@
 """Lists the containers of a cluster's nodes, and finds them by the names that users give."""
 
 from collections.abc import Sequence
-from typing import Any
 
 from shoal.cluster.record import NodeEntry
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.containers import ListedContainer
+from shoal.docker.api.errors import EngineApiError
 
 LISTING_S = 2.0
 """The timeout for listing containers."""
 
 
-def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:
+def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[ListedContainer] | None:
     """List a node's containers, oldest first; None if the node does not respond.
 
     With ``ended``, include stopped containers.
@@ -18,26 +20,19 @@ def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[
     if entry.why_not_running():
         return None
     try:
-        listed = EngineClient(entry.config.socket_path, LISTING_S).request_json(
-            "GET", "/containers/json", all=int(ended)
-        )
+        listed = EngineClient(entry.config.socket_path, LISTING_S).send(api.containers.ps(ended=ended))
     except EngineApiError:
         return None
-    return sorted(listed, key=lambda container: int(container["Created"]))
+    return sorted(listed, key=lambda container: container.created)
 
 
-def container_name_from_list_entry(container: dict[str, Any]) -> str:
-    """Return a container's name from its entry in the Engine API's container list."""
-    return str(container["Names"][0]).lstrip("/")
-
-
-def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
+def task_and_service_names(container: ListedContainer) -> tuple[str, ...]:
     """Return the names of the swarm task and service that a container runs, such as ("web.1", "web").
 
     If the task has no slot number, as in a global service, return only the service's name: ("web",). Return
     an empty tuple if the container does not belong to a service.
     """
-    labels = container["Labels"] or {}
+    labels = container.labels
     service = labels.get("com.docker.swarm.service.name", "")
     if not service:
         return ()
@@ -45,15 +40,13 @@ def task_and_service_names(container: dict[str, Any]) -> tuple[str, ...]:
     return (f"{service}.{slot}", service) if slot.isdecimal() else (service,)
 
 
-def resolve_container_names(name: str, listed: Sequence[dict[str, Any]]) -> tuple[str, ...]:
+def resolve_container_names(name: str, listed: Sequence[ListedContainer]) -> tuple[str, ...]:
     """Return the names of the containers in ``listed`` that a container, task or service name refers to.
 
     If no container matches, return a tuple with just ``name``.
     """
-    if name in map(container_name_from_list_entry, listed):
+    if any(container.name == name for container in listed):
         return (name,)
-    return tuple(
-        container_name_from_list_entry(container)
-        for container in listed
-        if name in task_and_service_names(container)
-    ) or (name,)
+    return tuple(container.name for container in listed if name in task_and_service_names(container)) or (
+        name,
+    )

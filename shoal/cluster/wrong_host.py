@@ -5,7 +5,7 @@ import json
 import re
 from dataclasses import dataclass, replace
 
-from shoal.cluster.node_containers import container_name_from_list_entry, list_node_containers
+from shoal.cluster.node_containers import list_node_containers
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.http.engine_server import Application
@@ -24,8 +24,7 @@ def hosts_with_container(cluster: Cluster, term: str, besides: str = "") -> list
         for entry in cluster.nodes
         if entry.config.name != besides
         and any(
-            term == container_name_from_list_entry(container)
-            or (_ID.fullmatch(term) and container["Id"].startswith(term))
+            term == container.name or (_ID.fullmatch(term) and container.id.startswith(term))
             for container in list_node_containers(entry, ended=True) or ()
         )
     ]

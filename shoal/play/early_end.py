@@ -6,7 +6,9 @@ something. So the random faults stand still while it gets the same time to recov
 
 import asyncio
 from collections.abc import Collection
+from contextlib import suppress
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.play.checks.automatic.comeback import WATCH_S_MAX, Pending
 from shoal.play.checks.automatic.crashes import UP_S, check_no_crash, digest_of_exit, is_error_exit
@@ -144,7 +146,8 @@ class EarlyEnd:
             ):
                 # Only a start after `settle` decides, and Docker would wait up to a minute for it.
                 self._run.log.log_progress(f"{check.program.name} gets one more start")
-                await self._run.docker.change_state(check.program.name, "restart")
+                with suppress(EngineApiError):  # the check then finds it down
+                    await self._run.docker.change_state(check.program.name, "restart")
                 self._next_look_s = 0.0
             if isinstance(answer, Pending) or answer.state == "held":
                 continue

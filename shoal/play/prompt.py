@@ -4,6 +4,8 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.model.times import parse_duration
 from shoal.testbed.interface import Testbed
 
@@ -43,8 +45,10 @@ class DebugPrompt:
     async def _list_containers(self, _arguments: list[str]) -> str:
         lines = []
         for name, node in self._homes.items():
-            outcome = await self._testbed.request(node, "GET", f"/containers/{name}/json")
-            status = json.loads(outcome.text)["State"]["Status"] if outcome.code == 200 else outcome.text
+            try:
+                status = (await api.send(self._testbed, node, api.containers.inspect(name))).state.status
+            except EngineApiError as error:
+                status = str(error)
             lines.append(f"{name:16} {node:10} {status}")
         return "\n".join(lines)
 
@@ -75,5 +79,8 @@ class DebugPrompt:
 
     async def _inspect_container(self, arguments: list[str]) -> str:
         name = arguments[0]
-        outcome = await self._testbed.request(self._homes[name], "GET", f"/containers/{name}/json")
-        return json.dumps(json.loads(outcome.text), indent=2) if outcome.code == 200 else outcome.text
+        try:
+            shown = await api.send(self._testbed, self._homes[name], api.containers.inspect(name).whole())
+        except EngineApiError as error:
+            return str(error)
+        return json.dumps(shown, indent=2)

@@ -1,9 +1,11 @@
 """Executes steps on a testbed, and keeps the record of their faults."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.failures import request_failure
 from shoal.docker.deployment.swarm_client import SwarmClient
-from shoal.docker.deployment.tracker import DockerClient, error_message, is_success_or_unchanged
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.play.checks.expectations import ExpectStepChecker
@@ -24,12 +26,10 @@ from shoal.scenario.schema.step_keys import expected_error_of, node_of
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep, SwarmStep
 from shoal.testbed.failure_facts import INVALID_NETWORK, INVALID_REQUEST, FailureFacts
 from shoal.testbed.interface import (
-    Outcome,
     StepFailed,
     Testbed,
     Unsupported,
     describe_error_and_record_timeout,
-    request_failure,
 )
 
 RETURN_S = 0.001
@@ -99,9 +99,9 @@ class StepExecutor:
                     variables=self.exec_variables,
                 )
             case SwarmStep():
-                _check_response(await self._swarm.execute_step(step), step)
+                await _check_request(self._swarm.execute_step(step), step)
             case _:
-                _check_response(await self._send_docker_request(step), step)
+                await _check_request(self._send_docker_request(step), step)
         return ""
 
     async def _check_expectation(self, step: model.ExpectStep) -> None:
@@ -217,34 +217,35 @@ class StepExecutor:
 
     # -- what users do ----------------------------------------------------------------------------
 
-    async def _send_docker_request(self, step: model.AnyStep) -> Outcome:
+    async def _send_docker_request(self, step: model.AnyStep) -> None:
+        """Send the request of a step. Raises EngineApiError."""
         docker = self._docker
         match step:
             case model.CreateNetworkStep():
-                return await docker.create_network(step.on, step.name, step.network)
+                await docker.create_network(step.on, step.name, step.network)
             case model.RemoveNetworkStep():
-                return await docker.remove_network(step.on, step.name)
+                await docker.remove_network(step.on, step.name)
             case model.RunStep():
-                return await docker.run_container(step.name, step.container)
-            case model.RemoveStep() | model.StopStep() | model.ConnectStep() | model.DisconnectStep():
-                if step.container not in docker.containers:
-                    return Outcome(-1, f"container {step.container} does not run")
-        match step:
+                await docker.run_container(step.name, step.container)
+            case model.RemoveStep() | model.StopStep() | model.ConnectStep() | model.DisconnectStep() if (
+                step.container not in docker.containers
+            ):
+                raise EngineApiError(f"container {step.container} does not run")
             case model.RemoveStep() | model.StopStep():
                 removes = isinstance(step, model.RemoveStep)
                 for fault in self.lifecycle.active_kills_and_pauses("", step.container):
                     if removes or isinstance(fault.step, model.PauseStep):
                         self.record.close(fault, "step")
-                return await (
-                    docker.remove_container(step.container)
-                    if removes
-                    else docker.change_state(step.container, "stop")
-                )
+                if removes:
+                    await docker.remove_container(step.container)
+                else:
+                    await docker.change_state(step.container, "stop")
             case model.ConnectStep():
-                return await docker.connect_or_disconnect_network(step.container, step.network, "connect")
+                await docker.connect_or_disconnect_network(step.container, step.network, "connect")
             case model.DisconnectStep():
-                return await docker.connect_or_disconnect_network(step.container, step.network, "disconnect")
-        raise AssertionError(f"{type(step).__name__} is no request")
+                await docker.connect_or_disconnect_network(step.container, step.network, "disconnect")
+            case _:
+                raise AssertionError(f"{type(step).__name__} is no request")
 
 
 def _fault_undo_sort_key(fault: Fault) -> tuple[bool, bool]:
@@ -259,17 +260,20 @@ def _certain_statuses(step: model.AnyStep) -> tuple[int, ...]:
     return INVALID_NETWORK if isinstance(step, model.CreateNetworkStep) else INVALID_REQUEST
 
 
-def _check_response(outcome: Outcome, step: model.AnyStep) -> None:
-    """Raise StepFailed unless a step's request succeeded or, with `fails`, failed with that error."""
+async def _check_request(request: Awaitable[None], step: model.AnyStep) -> None:
+    """Await a step's request. Raise StepFailed unless it succeeds or, with `fails`, fails with that error."""
     expected_error = expected_error_of(step)
-    if is_success_or_unchanged(outcome):
-        if expected_error:
-            raise StepFailed(
-                f'it succeeded, but it was to fail with "{expected_error}"', FailureFacts("succeeded")
-            )
+    try:
+        await request
+    except EngineApiError as error:
+        facts = request_failure(error, _certain_statuses(step))
+        if not expected_error:
+            raise StepFailed(str(error), facts) from None
+        if expected_error not in str(error):
+            reason = f'it was to fail with "{expected_error}", but the error is: {error}'
+            raise StepFailed(reason, facts) from None
         return
-    error, facts = error_message(outcome), request_failure(outcome, _certain_statuses(step))
-    if not expected_error:
-        raise StepFailed(error, facts)
-    if expected_error not in error:
-        raise StepFailed(f'it was to fail with "{expected_error}", but the error is: {error}', facts)
+    if expected_error:
+        raise StepFailed(
+            f'it succeeded, but it was to fail with "{expected_error}"', FailureFacts("succeeded")
+        )

@@ -2,10 +2,11 @@
 
 import shlex
 from functools import partial
-from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.containers import State
 from shoal.docker.deployment.commands import last_line
-from shoal.docker.deployment.tracker import PATHS
+from shoal.docker.deployment.tracker import Verb, lifecycle_call
 from shoal.play.checks.convergence import MAY_NOT_PING, NO_PING
 from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, StartStep
 from shoal.scenario.schema.values import Seconds
@@ -91,20 +92,19 @@ class Container:
 
         def code() -> int | None:
             state = self._state()
-            return int(state["ExitCode"]) if state["Status"] in ENDED else None
+            return state.exit_code if state.status in ENDED else None
 
         return self._session.poll(code, timeout_s, f"{self.name} still runs")
 
     @property
     def status(self) -> str:
         """The container's state: "running", "paused", "restarting" or "exited". Raises Refused."""
-        return str(self._state()["Status"])
+        return self._state().status
 
-    def _state(self) -> dict[str, Any]:
+    def _state(self) -> State:
         self._session.run.script.mark_script_tests_containers()
-        container = self._session.request(self.host, "GET", f"/containers/{self.name}/json")
-        state: dict[str, Any] = container["State"]
-        if state["Status"] not in ("running", "paused"):
+        state = self._session.send(self.host, api.containers.inspect(self.name)).state
+        if state.status not in ("running", "paused"):
             self._session.run.script.mark_container_exit_seen(self.name)
         return state
 
@@ -124,14 +124,14 @@ class Container:
 
     def restart(self) -> None:
         """Kill the container and start it again, as after a crash. Its files are kept. Raises Refused."""
-        self._change_state(CrashStep, PATHS["crash"])
+        self._change_state(CrashStep, "crash")
 
-    def _change_state(self, kind: type[LifecycleStep], path: str) -> None:
+    def _change_state(self, kind: type[LifecycleStep], verb: Verb) -> None:
         placed = self._session.docker.containers.get(self.name)
         if placed is not None and placed.node == self.host:
             self._session.play(kind(at=Seconds(), container=self.name), is_listed=False)
         else:  # it was removed, or its name now stands for a container on another host
-            self._session.request(self.host, "POST", f"/containers/{self.name}/{path}")
+            self._session.send(self.host, lifecycle_call(self.name, verb))
 
     def pause(self, *, seconds: float) -> None:
         """Freeze the container's processes for ``seconds``, as `docker pause` does. Raises Refused."""

@@ -2,22 +2,24 @@
 
 import asyncio
 import itertools
-import json
 import random
-import re
 import sys
 import warnings
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from shoal.docker import api
+from shoal.docker.api import recognition
+from shoal.docker.api.call import plain_json
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.replicas import expand_replicas_in_step, replicas_of
 from shoal.docker.deployment.commands import NO_RESULT
-from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.python_warning import ScriptWarner
 from shoal.engines.simulator.kernel.runtime import require_jail_support
 from shoal.judge.verdict import Undecided, Verdict
@@ -46,6 +48,7 @@ from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
 from shoal.testbed.interface import Testbed, Unsupported
+from shoal.testbed.response import Response
 from shoal.testbed.transcript import ContainerOutput
 
 __tracebackhide__ = True
@@ -58,9 +61,6 @@ PROPAGATION_S = 0.25
 """After this time, hosts without faults know where a new container is (simulator/latencies.py)."""
 MOMENT_S = 1e-9
 """A time offset that is smaller than the resolution of log timestamps."""
-STORAGE = re.compile(r"^(/v[\d.]+)?/(volumes|images|secrets|configs)/")
-"""Matches the paths of requests that change no container, service or network."""
-MEMBERSHIP = re.compile(r"/swarm/(init|join|leave)|^DELETE (/v[\d.]+)?/nodes/")
 ACTIONS_MAX = 1000
 """How many of a script's latest actions are kept for a failure report."""
 
@@ -299,16 +299,29 @@ class ScriptSession:
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
+        return self.send(host, api.Call(method, path, plain_json, body))
+
+    def send[Result](self, host: str, call: api.Call[Result]) -> Result:
+        """Send a call to a host, and return its result. Raises Refused, also if there was nothing to do."""
         check_hosts_exist([host], self.testbed.node_names())
-        if method.upper() not in ("GET", "HEAD"):
-            if not STORAGE.search(path):
-                self.run.script.record_api_request(method.upper(), path, body)
-            if MEMBERSHIP.search(f"{method.upper()} {path}"):
+        if (method := call.method.upper()) not in ("GET", "HEAD"):
+            if not recognition.concerns_storage(call.path):
+                self.run.script.record_api_request(method, call.path, call.body)
+            if recognition.changes_membership(method, call.path):
                 self.run.on_membership_change()
-        outcome = self.wait_for(self.testbed.request(host, method, path, body))
-        if not ok(outcome):
-            raise Refused(error_message(outcome))
-        return json.loads(outcome.text) if outcome.text.strip() else None
+
+        async def ask() -> Response | EngineApiError:
+            try:
+                return await self.testbed.request(host, call.method, call.path, call.body)
+            except EngineApiError as error:
+                return error
+
+        answer = self.wait_for(ask())
+        if isinstance(answer, EngineApiError):
+            raise Refused(str(answer))
+        if not HTTPStatus(answer.status).is_success:
+            raise Refused(str(EngineApiError.of_response(answer)))
+        return call.decode(answer.body)
 
     async def wait_for_network(self, network: str) -> None:
         """Wait until all running hosts have learned of a new network.

@@ -5,7 +5,7 @@ message names the world that can.
 """
 
 import socket
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -24,7 +24,8 @@ from shoal.scenario.schema.model import DiskStep
 from shoal.system.machine import timeouts
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.exchanges import NodeRequestRecord
-from shoal.testbed.failure_facts import CERTAIN_EXIT_CODES, INVALID_REQUEST, NO_FACTS, FailureFacts
+from shoal.testbed.failure_facts import CERTAIN_EXIT_CODES, NO_FACTS, FailureFacts
+from shoal.testbed.response import Response
 from shoal.testbed.snapshot import SwarmSnapshot
 from shoal.testbed.transcript import ContainerOutput
 
@@ -43,10 +44,10 @@ class StepFailed(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a command in a container, or of a request."""
+    """The result of a command in a container."""
 
     code: int
-    """The exit code, or the HTTP status of a request. -1 if there was none; then ``text`` has the reason."""
+    """The exit code. -1 if there was none; then ``text`` has the reason."""
     text: str
     is_unsent: bool = field(default=False, compare=False)
     """The command has certainly not started."""
@@ -74,12 +75,6 @@ def command_failure(outcome: Outcome) -> FailureFacts:
     if outcome.code < 0:
         return FailureFacts("timeout" if outcome.is_late else "no exit code")
     return FailureFacts(f"exit code {outcome.code}", is_certain=outcome.code in CERTAIN_EXIT_CODES)
-
-
-def request_failure(outcome: Outcome, certain: Collection[int] = INVALID_REQUEST) -> FailureFacts:
-    """Return the facts about a failed Engine API request. No delay explains the statuses in ``certain``."""
-    cause = "no response" if outcome.code < 0 else f"HTTP {outcome.code}"
-    return outcome.facts or FailureFacts(cause, is_certain=outcome.code in certain)
 
 
 @dataclass(frozen=True, slots=True)
@@ -269,8 +264,11 @@ class Testbed(HostController, Protocol):
 
     # -- what users do ----------------------------------------------------------------------------
 
-    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        """Send a request to the Engine API of a node. The outcome has the response's status and body."""
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
+        """Return the response of a node's Engine API. Raises EngineApiError if none comes.
+
+        This is the transport of docker/api, which has the calls.
+        """
 
     async def exec_in_container(
         self,

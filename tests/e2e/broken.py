@@ -4,7 +4,8 @@ import time
 from dataclasses import dataclass
 
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -18,8 +19,8 @@ class Broken:
     def cluster(self) -> Cluster:
         return require_running_cluster(self.name)
 
-    def engine(self, node: str) -> EngineClient:
-        return EngineClient(self.cluster.node_by_name(node).config.socket_path, TIMEOUT_S)
+    def engine(self, node: str) -> RawEngineClient:
+        return RawEngineClient(self.cluster.node_by_name(node).config.socket_path, TIMEOUT_S)
 
     def overlay(self, name: str, node: str = "node-1") -> None:
         self.engine(node).request_json(

@@ -8,7 +8,8 @@ import threading
 from collections import Counter
 from pathlib import Path
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 ROUTES = {
@@ -29,7 +30,7 @@ class BusyUser:
     """One host's user. A request without an answer may or may not have taken effect."""
 
     def __init__(self, socket: Path, seed: str) -> None:
-        self.engine, self._rng = EngineClient(socket, TIMEOUT_S), random.Random(seed)
+        self.engine, self._rng = RawEngineClient(socket, TIMEOUT_S), random.Random(seed)
         self._host = socket.parent.name
         self._writer = f"writer-{self._host}"
         self._objects: dict[tuple[str, str], bool | None] = {}

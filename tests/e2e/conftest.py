@@ -11,8 +11,8 @@ import pytest
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineClient
 from tests.support.imitations import without_imitation_warning
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -51,9 +51,9 @@ def cluster(lab_home: Path) -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def engine(cluster: Cluster) -> Callable[[str], EngineClient]:
+def engine(cluster: Cluster) -> Callable[[str], RawEngineClient]:
     """A node's Engine API, by Shoal's own client."""
-    return lambda node: EngineClient(
+    return lambda node: RawEngineClient(
         require_running_cluster(cluster.name).node_by_name(node).config.socket_path, TIMEOUT_S
     )
 

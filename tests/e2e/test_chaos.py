@@ -14,7 +14,7 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal as command
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
-from shoal.docker.api.client import EngineClient
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 
@@ -49,7 +49,7 @@ def shoal(cluster: Cluster) -> Iterator[Shoal]:
 def pair(cluster: Cluster) -> Iterator[Callable[[str, list[str]], tuple[int, str]]]:
     """c1 on node-1 and c2 on node-2 in one overlay: run(container, command)."""
     engines = {
-        n: EngineClient(
+        n: RawEngineClient(
             require_running_cluster(cluster.name).node_by_name(f"node-{n}").config.socket_path, TIMEOUT_S
         )
         for n in (1, 2)
@@ -156,7 +156,7 @@ def test_what_it_says_and_what_comes_next(shoal: Shoal) -> None:
 
 @pytest.mark.long
 def test_the_swarm_takes_an_unplugged_host_for_down(shoal: Shoal, cluster: Cluster) -> None:
-    engine = EngineClient(
+    engine = RawEngineClient(
         require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path, TIMEOUT_S
     )
 
@@ -218,7 +218,7 @@ def test_it_says_what_a_fault_cannot_touch(
         "No container runs on node-3, so none there notices the fault yet."
     ]
     shoal("heal")
-    engine = EngineClient(
+    engine = RawEngineClient(
         require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path, TIMEOUT_S
     )
     side = engine.create_container("alpine", ["sleep", "99"], network="container:chaos-c1", name="chaos-side")
@@ -255,7 +255,7 @@ def test_silence_of_names_and_a_cut_of_data_are_seen_in_containers(
 def test_a_fault_of_one_container_is_found_on_its_host_and_spares_the_others(
     shoal: Shoal, pair: Callable[[str, list[str]], tuple[int, str]], cluster: Cluster
 ) -> None:
-    engine = EngineClient(
+    engine = RawEngineClient(
         require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path, TIMEOUT_S
     )
     site = engine.create_container("nginx", [], network="chaosnet", name="chaos-site")
@@ -310,7 +310,7 @@ def test_status_shows_who_hears_the_store_and_who_counts_as_alive(shoal: Shoal, 
 
 def test_real_programs_find_published_ports_closed(shoal: Shoal, cluster: Cluster) -> None:
     entry = require_running_cluster(cluster.name).node_by_name("node-3")
-    engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
+    engine = RawEngineClient(entry.config.socket_path, TIMEOUT_S)
     site = engine.create_container("nginx", [], network="bridge", name="chaos-site", ports={8093: 80})
     engine.request_json("POST", f"/containers/{site}/start")
     address = (entry.config.underlay_address, 8093)
@@ -359,7 +359,7 @@ def test_nodes_are_completed_also_behind_a_comma(cluster: Cluster, monkeypatch: 
     assert offered("chaos", "loss", *named, "10%", "--on", "node-") == ["node-1", "node-2", "node-3"]
     assert offered("chaos", "partition", *named, "node-1,node-") == [f"node-1,node-{n}" for n in (1, 2, 3)]
     assert "bandwidth" in offered("chaos", "ba")
-    engine = EngineClient(
+    engine = RawEngineClient(
         require_running_cluster(cluster.name).node_by_name("node-2").config.socket_path, TIMEOUT_S
     )
     found = engine.create_container("alpine", ["sleep", "100000"], network="bridge", name="chaos-tab")

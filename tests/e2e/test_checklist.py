@@ -13,9 +13,9 @@ import pytest
 
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
-from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.long
@@ -63,7 +63,7 @@ def test_line_2_bridges_give_the_same_address_again_and_overlays_the_next(
 
 
 def test_line_3_the_order_of_the_local_pools(docker_at: Docker, alone: Path) -> None:
-    engine = EngineClient(alone, TIMEOUT_S)
+    engine = RawEngineClient(alone, TIMEOUT_S)
     for number in range(1, 16):
         engine.request_json("POST", "/networks/create", {"Name": f"line3-{number}"})
     names = {n["Name"]: n["IPAM"]["Config"] for n in engine.request_json("GET", "/networks")}

@@ -18,11 +18,11 @@ from shoal.cluster.hosts.host import open_host
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.processes import send_signal, wait_for_exit
 from shoal.cluster.record import ClusterError, require_running_cluster
-from shoal.docker.api.client import EngineClient
 from shoal.engines.live.play import play
 from shoal.scenario.files.load import load
 from shoal.testbed.interface import Unsupported
 from tests.support.connected import connected_to
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal
 
@@ -52,7 +52,7 @@ def near(lab_home):
 @pytest.fixture
 def third(near, tmp_path):
     first = near.nodes[0].config
-    engine = EngineClient(first.socket_path, TIMEOUT_S)
+    engine = RawEngineClient(first.socket_path, TIMEOUT_S)
     wait_until(
         lambda: engine.request_json("GET", "/swarm")["JoinTokens"]["Worker"].count("-") == 3, why="no token"
     )
@@ -183,5 +183,6 @@ def test_the_next_command_replaces_a_dead_gateway(near):
     assert send_signal(gateway, signal.SIGKILL)
     wait_for_exit([gateway], TIMEOUT_S)
     assert (
-        EngineClient(entry_of("node-1").config.socket_path).request_json("GET", "/info")["Name"] == "node-1"
+        RawEngineClient(entry_of("node-1").config.socket_path).request_json("GET", "/info")["Name"]
+        == "node-1"
     )

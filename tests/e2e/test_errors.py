@@ -13,9 +13,10 @@ import pytest
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
 from tests.e2e.conftest import Docker
 from tests.support.choice import one_in
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S
 
 TABLE = tomllib.loads((Path(__file__).parents[1] / "data" / "docker-errors.toml").read_text())
@@ -56,7 +57,7 @@ def others(lab_home: Path) -> Iterator[Nodes]:
     pair = start(ClusterOptions(name="e2e-pair", nodes=2, managers=1), lambda _: None)
     single = start(ClusterOptions(name="e2e-alone", nodes=1, swarm=False), lambda _: None)
     alone = single.node_by_name("node-1").config.socket_path
-    engine = EngineClient(alone, TIMEOUT_S)
+    engine = RawEngineClient(alone, TIMEOUT_S)
     for number in range(POOLS_FREE):
         engine.request_json("POST", "/networks/create", {"Name": f"e-many{number}"})
     manager, worker = (pair.node_by_name(name).config.socket_path for name in ("node-1", "node-2"))
@@ -100,7 +101,7 @@ def test_the_docker_command_says_it(standing: Nodes, docker_at: Docker, row: dic
 def test_the_api_says_it(standing: Nodes, row: dict[str, Any]) -> None:
     method, path, body, status = row["http"]
     with pytest.raises(EngineApiError) as refused:
-        EngineClient(standing[row.get("node", NODE)], TIMEOUT_S).request_json(
+        RawEngineClient(standing[row.get("node", NODE)], TIMEOUT_S).request_json(
             method, path, json.loads(body) if body else None
         )
     assert re.fullmatch(row["says"], str(refused.value)), str(refused.value)
@@ -109,7 +110,7 @@ def test_the_api_says_it(standing: Nodes, row: dict[str, Any]) -> None:
 
 @pytest.mark.long
 def test_a_beginning_of_two_ids_is_ambiguous(others: Nodes) -> None:
-    engine = EngineClient(others["alone"], TIMEOUT_S)
+    engine = RawEngineClient(others["alone"], TIMEOUT_S)
     begun: dict[str, int] = {}
     for network in engine.request_json("GET", "/networks"):
         begun[network["Id"][0]] = begun.get(network["Id"][0], 0) + 1

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
-from shoal.docker.api.client import EngineClient
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import wait_until
 
 
@@ -20,7 +20,7 @@ def logs(*words: str) -> list[dict[str, Any]]:
 
 @pytest.mark.usefixtures("cluster")
 def test_what_happens_in_the_swarm_is_in_the_logs_of_all_nodes_with_its_revision(
-    engine: Callable[[str], EngineClient],
+    engine: Callable[[str], RawEngineClient],
 ) -> None:
     network = {"Name": "logged", "Driver": "overlay", "Attachable": True}
     engine("node-1").request_json("POST", "/networks/create", network)
@@ -33,7 +33,7 @@ def test_what_happens_in_the_swarm_is_in_the_logs_of_all_nodes_with_its_revision
 
 
 @pytest.mark.usefixtures("cluster")
-def test_a_level_chooses_what_is_shown_and_what_is_written(engine: Callable[[str], EngineClient]) -> None:
+def test_a_level_chooses_what_is_shown_and_what_is_written(engine: Callable[[str], RawEngineClient]) -> None:
     runner = CliRunner()
     done = runner.invoke(shoal, ["logs", "node-2", "--set-level", "debug", "--name", "e2e"])
     assert "node-2 now logs from level debug on. Before, it was info." in done.stderr

@@ -15,7 +15,8 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, restart, start
 from shoal.cluster.processes import wait_for_exit
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -31,8 +32,8 @@ def lossy(lab_home: Path) -> Iterator[Cluster]:
     delete(NAME)
 
 
-def engine(node: str) -> EngineClient:
-    return EngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
+def engine(node: str) -> RawEngineClient:
+    return RawEngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
 
 
 def run_in(network: str, node: str, name: str) -> None:

@@ -8,8 +8,8 @@ from click.testing import CliRunner, Result
 
 from shoal.cli.main import shoal
 from shoal.cluster.record import Cluster
-from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import wait_until
 
 
@@ -61,7 +61,7 @@ def test_tasks_have_short_names_here(docker: Docker) -> None:
 
 
 @pytest.mark.usefixtures("cluster")
-def test_ps_lists_the_containers_of_all_nodes(engine: Callable[[str], EngineClient]) -> None:
+def test_ps_lists_the_containers_of_all_nodes(engine: Callable[[str], RawEngineClient]) -> None:
     first_engine, third_engine = engine("node-1"), engine("node-3")
     web = first_engine.create_container("nginx", [], network="bridge", name="ps-web", ports={18097: 80})
     once = third_engine.create_container("alpine", ["false"], network="none", name="ps-once")

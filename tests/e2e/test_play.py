@@ -12,7 +12,6 @@ import pytest
 
 from shoal.cluster.processes import find_cluster_processes, is_stopped_by_signal, send_signal
 from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_running_cluster
-from shoal.docker.api.client import EngineClient
 from shoal.engines.live import play as live
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.simulator import play as simulated
@@ -20,6 +19,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.scenario.files.load import load, parse
 from shoal.testbed.interface import Unsupported
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal
 
@@ -28,7 +28,7 @@ SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.yaml"))
 
 def still_stops(entry: NodeEntry) -> bool:
     """Whether a node has a container of a service that is gone."""
-    engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
+    engine = RawEngineClient(entry.config.socket_path, TIMEOUT_S)
     services = {service["ID"] for service in engine.request_json("GET", "/services")}
     containers = engine.request_json("GET", "/containers/json?all=1")
     return (
@@ -43,7 +43,7 @@ def left(cluster: Cluster) -> tuple[list[str], ...]:
     entries = require_running_cluster(cluster.name).nodes
     wait_until(lambda: not any(map(still_stops, entries)), why="a task of a removed service does not end")
     for entry in entries:
-        engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
+        engine = RawEngineClient(entry.config.socket_path, TIMEOUT_S)
         networks += [network["Name"] for network in engine.request_json("GET", "/networks")]
         containers += [container["Id"] for container in engine.request_json("GET", "/containers/json?all=1")]
     return (

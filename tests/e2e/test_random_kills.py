@@ -16,7 +16,7 @@ import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.record import cluster_directory_path
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from tests.e2e.busy_user import BusyUser
 from tests.support.crashes import crash, shut_down
 from tests.support.waiting import wait_until

@@ -12,8 +12,9 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, restart, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -32,7 +33,7 @@ def now() -> Cluster:
 
 
 def request(method: str, path: str, body: object = None):
-    return EngineClient(now().nodes[0].config.socket_path, TIMEOUT_S).request_json(method, path, body)
+    return RawEngineClient(now().nodes[0].config.socket_path, TIMEOUT_S).request_json(method, path, body)
 
 
 def can_change() -> bool:

@@ -14,9 +14,10 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, send_supervisor_command, start
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live import play
 from shoal.scenario.files.load import parse
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -29,7 +30,7 @@ def three(lab_home: Path) -> Iterator[Cluster]:
 
 
 def test_one_member_of_three_is_lost_and_comes_back_and_changes_go_on(three: Cluster) -> None:
-    engine = EngineClient(three.nodes[0].config.socket_path, TIMEOUT_S)
+    engine = RawEngineClient(three.nodes[0].config.socket_path, TIMEOUT_S)
     leader_or_not = three.etcd[0]
     done = CliRunner().invoke(shoal, ["chaos", "store", "lose", "1", "--for", "30s", "--name", "members"])
     assert done.exit_code == 0, done.exception

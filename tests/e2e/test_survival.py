@@ -17,7 +17,7 @@ from shoal.cluster.lifecycle import delete, restart, send_supervisor_command, st
 from shoal.cluster.log_files import LOG_BYTES_MAX
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import ClusterError
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from tests.e2e.broken import Broken
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S, wait_until

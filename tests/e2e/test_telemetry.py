@@ -20,7 +20,7 @@ from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live.etcd import find_binary
 from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineClient
+from tests.support.raw_engine import RawEngineClient
 from tests.support.real_broker import RealBroker
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal
@@ -104,8 +104,8 @@ def shoal(*arguments: str) -> str:
     return done.stdout
 
 
-def engine(node: str) -> EngineClient:
-    return EngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
+def engine(node: str) -> RawEngineClient:
+    return RawEngineClient(require_running_cluster(NAME).node_by_name(node).config.socket_path, TIMEOUT_S)
 
 
 def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:

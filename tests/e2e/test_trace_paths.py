@@ -23,10 +23,10 @@ from shoal.cli.trace_text import format_path, warnings_about
 from shoal.cluster.capture.connection import begins_connection
 from shoal.cluster.capture.probe import Probe
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import EngineClient
 from shoal.node.model.address import parse_ip
 from shoal.node.wire import show, tcp
 from shoal.node.wire.tcp_head import peek_tcp_header
+from tests.support.raw_engine import RawEngineClient
 from tests.support.terminal import terminal
 from tests.support.waiting import TIMEOUT_S
 
@@ -101,7 +101,7 @@ def swarm(
 
 
 def sender_in(swarm: Cluster, container: str, node: str) -> ProbeSender:
-    engine = EngineClient(swarm.node_by_name(node).config.socket_path, TIMEOUT_S)
+    engine = RawEngineClient(swarm.node_by_name(node).config.socket_path, TIMEOUT_S)
     return ProbeSender(engine, container, container, "", is_busybox=not swarm.is_simulated)
 
 
@@ -186,7 +186,7 @@ def test_paths_stay_the_same_when_the_kernel_routes_for_the_hosts(swarm: Cluster
         "HostConfig": {"NetworkMode": "host", "CapAdd": ["NET_ADMIN"]},
     }
     for entry in swarm.nodes:
-        engine = EngineClient(entry.config.socket_path, TIMEOUT_S)
+        engine = RawEngineClient(entry.config.socket_path, TIMEOUT_S)
         engine.request_json("POST", "/containers/create", admin, name="admin")
         engine.request_json("POST", "/containers/admin/start")
     for route in (route for route in ROUTES if route.rules):

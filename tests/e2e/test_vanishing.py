@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.record import Cluster
-from shoal.docker.api.client import EngineClient
 from tests.e2e.conftest import Docker
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 NODE = "node-2"
@@ -53,7 +53,7 @@ def connections(path: Path) -> int:
 
 @pytest.mark.parametrize("kind", STREAMS)
 def test_who_vanishes_leaves_nothing_open(steady: Path, kind: str) -> None:
-    engine = EngineClient(steady, TIMEOUT_S)
+    engine = RawEngineClient(steady, TIMEOUT_S)
     listening = engine.request_json("GET", "/info")["NEventsListener"]
     clients = [begin(steady, *STREAMS[kind]) for _ in range(20)]
     wait_until(lambda: connections(steady) == 20)
@@ -68,7 +68,7 @@ def test_who_vanishes_leaves_nothing_open(steady: Path, kind: str) -> None:
 
 
 def test_who_vanishes_from_an_exec_ends_nothing_else(steady: Path, docker: Docker) -> None:
-    engine = EngineClient(steady, TIMEOUT_S)
+    engine = RawEngineClient(steady, TIMEOUT_S)
     for _ in range(10):
         body = {"Cmd": ["cat"], "AttachStdin": True, "AttachStdout": True}
         identity = engine.request_json("POST", "/containers/steady/exec", body)["Id"]

@@ -5,9 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.builtin_images.machine import PROGRAM_FOLDERS
 from tests.e2e.conftest import Docker
+from tests.support.raw_engine import RawEngineClient
 
 pytestmark = pytest.mark.long
 
@@ -24,16 +26,16 @@ def part(volume: str, subpath: str, target: str = "/part") -> dict[str, object]:
     return {"Type": "volume", "Source": volume, "Target": target, "VolumeOptions": {"Subpath": subpath}}
 
 
-def says_with(node: EngineClient, script: str, mount: dict[str, object], *binds: str) -> str:
+def says_with(node: RawEngineClient, script: str, mount: dict[str, object], *binds: str) -> str:
     """Do what `says` does, through the API: Debian 12's docker command lacks volume-subpath."""
     body = {"Image": "host", "Cmd": ["sh", "-c", script], "HostConfig": {"Mounts": [mount], "Binds": binds}}
     container = node.request_json("POST", "/containers/create", body)["Id"]
     try:
         node.request_json("POST", f"/containers/{container}/start")
-        assert node.request_json("POST", f"/containers/{container}/wait")["StatusCode"] == 0, (
-            node.read_container_logs(container)
+        assert node.request_json("POST", f"/containers/{container}/wait")["StatusCode"] == 0, node.send(
+            api.containers.logs(container)
         )
-        return node.read_container_logs(container)
+        return node.send(api.containers.logs(container))
     finally:
         node.request_json("DELETE", f"/containers/{container}", force=1)
 

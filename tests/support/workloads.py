@@ -1,9 +1,9 @@
 """A scripted server for workloads, on virtual time."""
 
 import asyncio
-import json
 from types import SimpleNamespace
 
+from shoal.docker.api.containers import Container, State
 from shoal.engines.simulator import loop
 from shoal.node.tasks import TaskScope
 from shoal.play.checks.workload_history import judge_workload
@@ -49,8 +49,8 @@ class Store:
     async def sleep_until(self, at):
         await asyncio.sleep(max(0, at - self.now()))
 
-    async def send_container_request(self, name, *_):
-        return Outcome(200, json.dumps({"State": {"Running": name not in self.down}}))
+    async def inspect(self, name):
+        return Container(state=State(running=name not in self.down))
 
     async def execute(self, name, words, _limit_s):
         await asyncio.sleep(0.01)

@@ -14,7 +14,7 @@ from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.live import etcd_binary
 from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from shoal.system.advice.suggestions import (
     DEFAULT_CLUSTER,
     docker_env_command,

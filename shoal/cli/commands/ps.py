@@ -6,12 +6,9 @@ from typing import Any
 import click
 
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
-from shoal.cluster.node_containers import (
-    container_name_from_list_entry,
-    list_node_containers,
-    task_and_service_names,
-)
+from shoal.cluster.node_containers import list_node_containers, task_and_service_names
 from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.docker.api.containers import ListedContainer, ListedPort
 from shoal.node.model.address import join_address_and_port
 from shoal.system.advice.suggestions import docker_env_command, suggested_command
 
@@ -56,28 +53,28 @@ def command(ended: bool, name: str, as_json: bool) -> None:
         print_next_step(f"{docker_env_command(nodes[0].config.name, name)} && docker run -d --name web nginx")
 
 
-def _container_json(node: str, container: dict[str, Any]) -> dict[str, Any]:
-    networks = container["NetworkSettings"]["Networks"]
+def _container_json(node: str, container: ListedContainer) -> dict[str, Any]:
+    networks = container.network_settings.networks
     return {
         "node": node,
-        "name": container_name_from_list_entry(container),
+        "name": container.name,
         "task": next(iter(task_and_service_names(container)), None),
-        "id": container["Id"],
-        "image": container["Image"].partition("@")[0],
-        "state": container["State"],
-        "status": container["Status"],
-        "addresses": {network: seen["IPAddress"] for network, seen in networks.items()},
-        "addresses6": {network: seen["GlobalIPv6Address"] for network, seen in networks.items()},
+        "id": container.id,
+        "image": container.image.partition("@")[0],
+        "state": container.state,
+        "status": container.status,
+        "addresses": {network: seen.address for network, seen in networks.items()},
+        "addresses6": {network: seen.address6 for network, seen in networks.items()},
         "ports": list(
-            dict.fromkeys(_format_port(port) for port in container["Ports"] if "PublicPort" in port)
+            dict.fromkeys(_format_port(port) for port in container.ports if port.public_port is not None)
         ),
     }
 
 
-def _format_port(port: dict[str, Any]) -> str:
+def _format_port(port: ListedPort) -> str:
     """Format a published port as "8080->80/tcp", prefixed with its address unless that is a wildcard."""
-    at = "" if port["IP"] in EVERYWHERE else join_address_and_port(port["IP"], "")
-    return f"{at}{port['PublicPort']}->{port['PrivatePort']}/{port['Type']}"
+    at = "" if port.address in EVERYWHERE else join_address_and_port(port.address, "")
+    return f"{at}{port.public_port}->{port.private_port}/{port.type}"
 
 
 def _table_row(container: dict[str, Any]) -> tuple[str, ...]:

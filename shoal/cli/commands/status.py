@@ -20,7 +20,9 @@ from shoal.cli.output import (
     print_table,
 )
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.model.network import lan_address6
 from shoal.system.advice.suggestions import docker_env_command, suggested_command
 lazy from shoal.cli.node_status import node_statuses, query_statuses
@@ -86,11 +88,11 @@ def _query_node(entry: NodeEntry) -> dict[str, Any]:
     role = config.role if config.store else "alone"
     if state in ("ready", "elsewhere"):
         try:
-            info = EngineClient(config.socket_path, TIMEOUT_S).request_json("GET", "/info")
-            containers, swarm = info["ContainersRunning"], info["Swarm"]
-            if swarm["ControlAvailable"]:
+            info = EngineClient(config.socket_path, TIMEOUT_S).send(api.system.info())
+            containers, swarm = info.containers_running, info.swarm
+            if swarm.control_available:
                 role = "manager"
-            elif swarm["NodeID"]:
+            elif swarm.node_id:
                 role = "worker"
             else:
                 role = "alone"

@@ -7,7 +7,9 @@ from shoal.cli.node_calls import call_node
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.record import NodeEntry, require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.system.advice.suggestions import suggested_command
 
 
@@ -81,10 +83,10 @@ def _container_names(entry: NodeEntry) -> dict[str, str]:
     """
     names = {entry.config.name: "host"}
     try:
-        known = EngineClient(entry.config.socket_path).request_json("GET", "/containers/json")
+        known = EngineClient(entry.config.socket_path).send(api.containers.ps())
     except EngineApiError:  # ids are good enough
         return names
-    return names | {container["Id"][:12]: container["Names"][0].lstrip("/") for container in known}
+    return names | {container.id[:12]: container.name for container in known}
 
 
 def _port_label(port: str, containers: dict[str, str]) -> str:

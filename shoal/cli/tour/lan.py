@@ -4,6 +4,7 @@ from functools import partial
 
 from shoal.cli.node_calls import call_node
 from shoal.cli.tour.guide import PING_SUMMARY, Tour
+from shoal.docker import api
 
 VLAN = 10
 PLACES = (("node-1", "192.168.80.64"), ("node-2", "192.168.80.96"))
@@ -28,16 +29,14 @@ def show_macvlan(tour: Tour) -> None:
         pool = {"Subnet": "192.168.80.0/24", "IPRange": f"{first}/27", "Gateway": "192.168.80.1"}
         options = {"parent": f"eth0.{VLAN}"}
         settings = {"Name": "floor", "Driver": "macvlan", "Options": options, "IPAM": {"Config": [pool]}}
-        engine.request_json("POST", "/networks/create", settings)
+        engine.send(api.networks.create(settings))
         identity = engine.create_container(
             "alpine", ["sleep", "600"], network="floor", name=f"shelf-{number}"
         )
-        engine.request_json("POST", f"/containers/{identity}/start")
-        shown = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Networks"][
-            "floor"
-        ]
-        macs.append(shown["MacAddress"])
-        tour.print_detail(f"{node}: shelf-{number} has {shown['IPAddress']} and {shown['MacAddress']}")
+        engine.send(api.containers.start(identity))
+        shown = engine.send(api.containers.inspect(identity)).network_settings.networks["floor"]
+        macs.append(shown.mac_address)
+        tour.print_detail(f"{node}: shelf-{number} has {shown.address} and {shown.mac_address}")
     code, text = tour.retry_until_success(
         lambda: tour.engine_client("node-1").exec_in_container("shelf-1", ["ping", "-c", "1", PLACES[1][1]])
     )
@@ -69,7 +68,7 @@ def _show_isolation_from_host(tour: Tour) -> None:
         "Options": {"parent": "eth0"},
         "IPAM": {"Config": [pool]},
     }
-    engine.request_json("POST", "/networks/create", settings)
+    engine.send(api.networks.create(settings))
 
     def show_ping(node: str, *, retries: bool) -> int:
         assert tour.cluster is not None

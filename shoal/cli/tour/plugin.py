@@ -11,6 +11,7 @@ from pathlib import Path
 
 from shoal.cli.tour.guide import Tour
 from shoal.cluster.processes import MARKER
+from shoal.docker import api
 from shoal.system.machine.installation import installed_path
 
 EXAMPLE = installed_path("deploy/plugins/example.py")
@@ -33,11 +34,11 @@ def show_network_plugin(tour: Tour) -> None:
     with _run_example_plugin(directory, log, tour.cluster.directory):
         tour.wait_until((directory / "example.sock").exists)
         network = {"Name": "shop", "Driver": "example", "IPAM": {"Driver": "example"}, "Attachable": True}
-        engine.request_json("POST", "/networks/create", network)
+        engine.send(api.networks.create(network))
         server = engine.create_container("nginx", [], network="shop", name="shopkeeper")
-        engine.request_json("POST", f"/containers/{server}/start")
+        engine.send(api.containers.start(server))
         visitor = other.create_container("alpine", ["sleep", "100000"], network="shop", name="visitor")
-        other.request_json("POST", f"/containers/{visitor}/start")
+        other.send(api.containers.start(visitor))
         fetch = ["wget", "-qO-", "http://shopkeeper"]
         _, page = tour.retry_until_success(
             lambda: other.exec_in_container(visitor, fetch)
@@ -57,9 +58,9 @@ def show_network_plugin(tour: Tour) -> None:
     tour.print_title("The plugin stops, but its network keeps working", "$ kill %1")
     code, _ = tour.retry_until_success(lambda: other.exec_in_container(visitor, fetch))
     tour.report_check_result("the containers still reach each other", code == 0)
-    engine.request_json("DELETE", f"/containers/{server}", force=1)
-    other.request_json("DELETE", f"/containers/{visitor}", force=1)
-    engine.request_json("DELETE", "/networks/shop")
+    engine.send(api.containers.remove(server, force=True))
+    other.send(api.containers.remove(visitor, force=True))
+    engine.send(api.networks.remove("shop"))
     left = directory / "example.state"
     with _run_example_plugin(directory, log, tour.cluster.directory):
         took = tour.wait_until(lambda: '"pools": {}' in left.read_text())

@@ -4,6 +4,7 @@ from http.client import HTTPException
 from urllib.request import ProxyHandler, build_opener
 
 from shoal.cli.tour.guide import Tour
+from shoal.docker import api
 from shoal.system.machine import timeouts
 
 PORT = 18080
@@ -22,15 +23,17 @@ def show_published_port(tour: Tour) -> None:
     )
     engine = tour.engine_client("node-1")
     identity = engine.create_container("nginx", [], network="bridge", name="site", ports={PORT: 80})
-    engine.request_json("POST", f"/containers/{identity}/start")
+    engine.send(api.containers.start(identity))
     url = f"http://{host.underlay_address}:{PORT}/"
     _, page = tour.retry_until_success(
         lambda: (0, fetch_body_or_error_text(url)), "Server name"
     )  # the server has just started
     tour.print_output(page, "^Server address")
     tour.report_check_result("your machine reads a page from a container", "Server name" in page)
-    shown = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
-    tour.report_check_result("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
+    shown = engine.send(api.containers.inspect(identity)).network_settings.ports["80/tcp"]
+    tour.report_check_result(
+        "docker inspect shows the port", any(bound.host_port == str(PORT) for bound in shown or ())
+    )
     tour.print_command(f"node-2 $ docker run --rm alpine ping -c 1 {lan}")
     _, text = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["ping", "-c", "1", lan])

@@ -16,7 +16,8 @@ from shoal.cli.trace_text import format_path
 from shoal.cluster.connections import etcdctl_path_and_environment
 from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart
 from shoal.cluster.record import Cluster, require_running_cluster
-from shoal.docker.api.client import TIMED_OUT, EngineApiError
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
@@ -36,23 +37,21 @@ def _reload_cluster(tour: Tour) -> Cluster:
 def show_host_info(tour: Tour) -> None:
     """Show a host's engine version, network drivers, swarm state and networks."""
     tour.print_title("What a host offers", "node-1 $ docker info")
-    info = tour.engine_client("node-1").request_json("GET", "/info")
-    drivers = info["Plugins"]["Network"]
-    tour.print_detail(f"{info['Name']}: engine {info['ServerVersion']}, network drivers {', '.join(drivers)}")
-    swarm = info["Swarm"]
-    tour.print_output(
-        f"swarm {swarm['LocalNodeState']}, {swarm['Nodes']} hosts, {swarm['Managers']} managers"
-    )
+    info = tour.engine_client("node-1").send(api.system.info())
+    drivers = info.plugins.network
+    tour.print_detail(f"{info.name}: engine {info.server_version}, network drivers {', '.join(drivers)}")
+    swarm = info.swarm
+    tour.print_output(f"swarm {swarm.local_node_state}, {swarm.nodes} hosts, {swarm.managers} managers")
     tour.report_check_result(
         "the drivers are bridge, host, ipvlan, macvlan, null and overlay",
         {"bridge", "host", "ipvlan", "macvlan", "null", "overlay"} <= set(drivers),
     )
-    tour.report_check_result("three hosts form the swarm", swarm["Nodes"] == 3)
+    tour.report_check_result("three hosts form the swarm", swarm.nodes == 3)
     tour.print_command("node-1 $ docker network ls")
-    networks = tour.engine_client("node-1").request_json("GET", "/networks")
+    networks = tour.engine_client("node-1").send(api.networks.ls())
     rows = [
-        f"{network['Id'][:12]}   {network['Name']:<16} {network['Driver']:<8} {network['Scope']}"
-        for network in sorted(networks, key=lambda network: network["Name"])
+        f"{network.id[:12]}   {network.name:<16} {network.driver:<8} {network.scope}"
+        for network in sorted(networks, key=lambda network: network.name)
     ]
     tour.print_output("\n".join(rows), "overlay")
 
@@ -65,7 +64,7 @@ def show_real_programs(tour: Tour) -> None:
     try:
         _, text = tour.engine_client("node-1").run_container("python", ["python", "--version"])
     except EngineApiError as error:
-        if error.status == TIMED_OUT:
+        if error.is_late:
             raise
         tour.print_message(f"This machine cannot run them: {error}. Instead, containers run stub programs.")
         return
@@ -83,14 +82,12 @@ def _warn_if_simulated(tour: Tour, image: str) -> None:
     The tour runs offline, so it does not download the missing programs.
     """
     engine = tour.engine_client("node-1")
-    created = engine.request_json(
-        "POST", "/containers/create", {"Image": f"{image}:built-in"}, timeout_s=None
-    )
-    runtime = engine.request_json("GET", f"/containers/{created['Id']}/json")["HostConfig"]["Runtime"]
-    engine.request_json("DELETE", f"/containers/{created['Id']}")
+    created = engine.send(api.containers.create({"Image": f"{image}:built-in"}))
+    runtime = engine.send(api.containers.inspect(created.id)).host_config.runtime
+    engine.send(api.containers.remove(created.id))
     if runtime == "simulated":
         tour.print_message(
-            " ".join((f"The image {image} has only stubs in this tour.", *(created["Warnings"] or ())))
+            " ".join((f"The image {image} has only stubs in this tour.", *(created.warnings or ())))
         )
 
 
@@ -102,17 +99,15 @@ def show_overlay(tour: Tour) -> None:
         "node-N $ docker run -d --name web-N --network app nginx",
         "node-3 $ docker exec web-3 ping -c 3 -i 0.2 web-1",
     )
-    tour.engine_client("node-1").request_json(
-        "POST", "/networks/create", {"Name": "app", "Driver": "overlay", "Attachable": True}
+    tour.engine_client("node-1").send(
+        api.networks.create({"Name": "app", "Driver": "overlay", "Attachable": True})
     )
     for number, node in enumerate(NODES, 1):
         engine = tour.engine_client(node)
         identity = engine.create_container("nginx", [], network="app", name=f"web-{number}")
-        engine.request_json("POST", f"/containers/{identity}/start")
-        settings = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Networks"][
-            "app"
-        ]
-        tour.print_detail(f"{node}: web-{number} has {settings['IPAddress']} and {settings['MacAddress']}")
+        engine.send(api.containers.start(identity))
+        settings = engine.send(api.containers.inspect(identity)).network_settings.networks["app"]
+        tour.print_detail(f"{node}: web-{number} has {settings.address} and {settings.mac_address}")
     ping = ["ping", "-c", "3", "-i", "0.2", "web-1"]
     code, text = tour.retry_until_success(
         lambda: tour.engine_client("node-3").exec_in_container("web-3", ping), " 0% packet loss"
@@ -128,8 +123,8 @@ def show_overlay_isolation(tour: Tour) -> None:
         "node-1 $ docker network create -d overlay --attachable other",
         "node-2 $ docker run --rm --network other alpine ping -c 1 -W 1 10.0.1.2",
     )
-    tour.engine_client("node-1").request_json(
-        "POST", "/networks/create", {"Name": "other", "Driver": "overlay", "Attachable": True}
+    tour.engine_client("node-1").send(
+        api.networks.create({"Name": "other", "Driver": "overlay", "Attachable": True})
     )
     code, text = tour.engine_client("node-2").run_container(
         "alpine", ["ping", "-c", "1", "-W", "1", "10.0.1.2"], network="other"
@@ -150,10 +145,10 @@ def show_bridges(tour: Tour) -> None:
         "node-2 $ docker run --rm --network mine alpine ping -c 1 one",
     )
     engine = tour.engine_client("node-2")
-    engine.request_json("POST", "/networks/create", {"Name": "mine"})
+    engine.send(api.networks.create({"Name": "mine"}))
     for name, network in (("one", "mine"), ("plain", "bridge")):
         identity = engine.create_container("alpine", ["sleep", "600"], network=network, name=name)
-        engine.request_json("POST", f"/containers/{identity}/start")
+        engine.send(api.containers.start(identity))
     code, text = tour.retry_until_success(
         lambda: engine.run_container("alpine", ["ping", "-c", "1", "one"], network="mine")
     )
@@ -163,7 +158,7 @@ def show_bridges(tour: Tour) -> None:
     code, text = engine.run_container("alpine", ["ping", "-c", "1", "plain"])
     tour.print_output(text)
     tour.report_check_result("the name does not resolve on the default bridge, as expected", code != 0)
-    address = engine.request_json("GET", "/containers/plain/json")["NetworkSettings"]["IPAddress"]
+    address = engine.send(api.containers.inspect("plain")).network_settings.networks["bridge"].address
     code, _ = tour.retry_until_success(lambda: engine.run_container("alpine", ["ping", "-c", "1", address]))
     tour.report_check_result(f"but its address, {address}, works", code == 0)
 
@@ -271,8 +266,8 @@ def show_host_crash(tour: Tour) -> None:
         "Cmd": ["sleep", "600"],
         "HostConfig": {"NetworkMode": "app", "RestartPolicy": {"Name": "always"}},
     }
-    identity = engine.request_json("POST", "/containers/create", body, timeout_s=None, name="always")["Id"]
-    engine.request_json("POST", f"/containers/{identity}/start")
+    identity = engine.send(api.containers.create(body, "always")).id
+    engine.send(api.containers.start(identity))
     cluster = _reload_cluster(tour)
     victim = cluster.node_by_name("node-3").config.underlay_address
     kill_pause_or_resume_node(cluster.name, "node-3", "kill")
@@ -309,12 +304,12 @@ def show_host_crash(tour: Tour) -> None:
         "the container with --restart always runs again", took is not None, f"after {took or 0:.1f} s"
     )
     tour.print_command("node-3 $ docker ps -a")
-    states = tour.engine_client("node-3").request_json("GET", "/containers/json", timeout_s=None, all=1)
+    states = tour.engine_client("node-3").send(api.containers.ps(ended=True))
     for container in states:
-        tour.print_output(f"{container['Names'][0][1:]:<8} {container['Status']}")
+        tour.print_output(f"{container.name:<8} {container.status}")
     tour.report_check_result(
         "its other containers have stopped, as after a real crash",
-        any("Exited (255)" in container["Status"] for container in states),
+        any("Exited (255)" in container.status for container in states),
     )
 
 

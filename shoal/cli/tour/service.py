@@ -2,6 +2,7 @@
 
 from shoal.cli.tour.guide import Tour
 from shoal.cli.tour.ports import fetch_body_or_error_text
+from shoal.docker import api
 
 PORT = 18081
 REPLICAS = 3
@@ -23,7 +24,7 @@ def show_routing_mesh(tour: Tour) -> None:
         "TaskTemplate": {"ContainerSpec": {"Image": "nginx"}},
         "EndpointSpec": {"Ports": [{"TargetPort": 80, "PublishedPort": PORT}]},
     }
-    engine.request_json("POST", "/services/create", spec)
+    engine.send(api.services.create(spec))
     servers: set[str] = set()
 
     def have_all_replicas_answered() -> bool:
@@ -35,4 +36,4 @@ def show_routing_mesh(tour: Tour) -> None:
 
     took = tour.wait_until(have_all_replicas_answered)
     tour.report_check_result("tasks on three hosts have answered at the address of node-2", took is not None)
-    engine.request_json("DELETE", "/services/hello")
+    engine.send(api.services.remove("hello"))

@@ -1,12 +1,10 @@
 """Checks a lab's conditions on a simulated or live cluster that a student has set up, by hand or script."""
 
 import dataclasses
-import json
 import math
 from collections.abc import Callable, Iterable, Sequence
 from ipaddress import ip_network
 from typing import Any
-from urllib.parse import quote
 
 from msgspec.structs import asdict, replace
 
@@ -16,7 +14,9 @@ from shoal.course.checks.packet_looks import command_to_look_at
 from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
-from shoal.docker.deployment.tracker import DockerClient, error_message
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.simulator.cluster.recording import InitialState
 from shoal.engines.simulator.stub_gaps import REMEDY
 from shoal.judge.verdict import Verdict
@@ -161,13 +161,13 @@ async def _with_stack_service_names(condition: Condition, testbed: Testbed) -> C
     parts = (condition.inspect, *condition.steps)
     if not any(part and asdict(part).get("service") for part in parts):
         return condition
-    listed = await testbed.request(testbed.node_names()[0], "GET", "/services")
-    specs = [service["Spec"] for service in json.loads(listed.text)] if listed.code == 200 else []
+    listed = await api.try_send(testbed, testbed.node_names()[0], api.services.ls())
+    specs = [service.spec for service in listed or ()]
     names = {
-        spec["Name"].removeprefix(f"{stack}_"): spec["Name"]
+        spec.name.removeprefix(f"{stack}_"): spec.name
         for spec in specs
-        if (stack := (spec.get("Labels") or {}).get(STACK_LABEL))
-    } | {spec["Name"]: spec["Name"] for spec in specs}
+        if (stack := (spec.labels or {}).get(STACK_LABEL))
+    } | {spec.name: spec.name for spec in specs}
 
     def renamed(part: Any) -> Any:
         name = part and asdict(part).get("service")
@@ -226,16 +226,20 @@ async def _fetch_inspected_field(inspection: DockerInspectFieldSelector, testbed
         inspection.on or testbed.node_names()[0],
         inspection.container or inspection.network or inspection.service,
     )
-    path = f"/{'networks' if inspection.network else 'services'}/{quote(name)}"
     if inspection.container:
-        path = f"/containers/{quote(name)}/json"
+        call = api.containers.inspect(name).whole()
         if not inspection.on:
             await (docker := DockerClient(testbed)).discover_containers()
             node = placed.node if (placed := docker.containers.get(name)) else node
-    outcome = await testbed.request(node, "GET", path)
-    if outcome.code != 200:
-        return failed_condition_verdict(f"{node}: {error_message(outcome)}")
-    value = _value_at_path(json.loads(outcome.text), inspection.field.removeprefix("."))
+    elif inspection.network:
+        call = api.networks.inspect(name).whole()
+    else:
+        call = api.services.inspect(name).whole()
+    try:
+        shown = await api.send(testbed, node, call)
+    except EngineApiError as error:
+        return failed_condition_verdict(f"{node}: {error}")
+    value = _value_at_path(shown, inspection.field.removeprefix("."))
     return ", ".join(sorted(value)) if inspection.keys and isinstance(value, dict) else value
 
 

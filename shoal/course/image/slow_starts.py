@@ -4,12 +4,11 @@ Computing takes no virtual time, so a program in the guest is ready at once, and
 """
 
 import itertools
-import json
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
-from urllib.parse import quote
 
-from shoal.testbed.interface import Outcome
+from shoal.docker import api
+from shoal.docker.api.images import ImageConfig
 
 DELAY_S = 0.8
 """About what a Python server needs on Docker, and less than the second for which many tests wait."""
@@ -31,43 +30,43 @@ def uneven_delays(containers: int) -> tuple[tuple[float, ...], ...]:
 
 
 class ContainerStarts:
-    """Gives new containers ``delays_s`` in turn. ``get`` sends a GET request to their host."""
+    """Gives the new containers of the host ``node`` the delays ``delays_s`` in turn."""
 
-    def __init__(self, get: Callable[[str], Awaitable[Outcome]], delays_s: Sequence[float]) -> None:
-        self._get, self._delays_s = get, itertools.cycle(delays_s)
+    def __init__(self, transport: api.Transport, node: str, delays_s: Sequence[float]) -> None:
+        self._transport, self._node, self._delays_s = transport, node, itertools.cycle(delays_s)
         self.most_at_once = 0
         """The most containers that have run side by side."""
 
     async def count(self) -> None:
         """Take note that a container is about to start."""
-        listed = await self._get("/containers/json?all=1")
-        states = [container["State"] for container in json.loads(listed.text)] if listed.code == 200 else []
+        listed = await api.try_send(self._transport, self._node, api.containers.ps(ended=True))
+        states = [container.state for container in listed or ()]
         self.most_at_once = max(self.most_at_once, states.count("running") + states.count("created"))
 
     async def delay(self, container: dict[str, Any]) -> None:
         """Change the request that creates a container, so that its program starts late."""
         if (delay_s := next(self._delays_s, None)) is None:
             return
-        image = await self._get(f"/images/{quote(container['Image'])}/json")
-        if image.code == 200 and (command := command_of(container, json.loads(image.text)["Config"])):
+        image = await api.try_send(self._transport, self._node, api.images.inspect(container["Image"]))
+        if image and (command := command_of(container, image.config)):
             container["Entrypoint"] = ["/bin/sh", "-c", f'sleep {delay_s:.2f}; exec "$@"', "sh"]
             container["Cmd"] = command
 
 
-def command_of(container: dict[str, Any], image: dict[str, Any]) -> list[str]:
+def command_of(container: dict[str, Any], image: ImageConfig) -> list[str]:
     """Return the command that a container runs, as Docker merges its settings with those of its image.
 
-    >>> image = {"Entrypoint": ["init"], "Cmd": ["serve"]}
+    >>> image = ImageConfig(entrypoint=("init",), cmd=("serve",))
     >>> [command_of(each, image) for each in ({}, {"Cmd": ["ask"]}, {"Entrypoint": [""], "Cmd": "ls"})]
     [['init', 'serve'], ['init', 'ask'], ['ls']]
     """
     entrypoint, arguments = container.get("Entrypoint"), container.get("Cmd")
     if not entrypoint and not arguments:
-        arguments = image.get("Cmd")
+        arguments = image.cmd
     if entrypoint is None:
-        entrypoint = image.get("Entrypoint")
+        entrypoint = image.entrypoint
     return [*filter(None, _as_list(entrypoint)[:1]), *_as_list(entrypoint)[1:], *_as_list(arguments)]
 
 
-def _as_list(words: str | list[str] | None) -> list[str]:
-    return [words] if isinstance(words, str) else words or []
+def _as_list(words: str | Sequence[str] | None) -> list[str]:
+    return [words] if isinstance(words, str) else list(words or ())

@@ -10,7 +10,6 @@ import sys
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from pathlib import Path, PurePosixPath
 
 import msgspec
@@ -78,7 +77,7 @@ class TestCommand:
         guest, loop = self._guest, asyncio.get_running_loop()
         self._prepare_files()
         node = guest.testbed.node_names()[0]
-        starts = ContainerStarts(partial(guest.testbed.request, node, "GET"), self._request.start_delays_s)
+        starts = ContainerStarts(guest.testbed, node, self._request.start_delays_s)
         proxy = EngineProxy(HOSTS / f"{node}.sock", self._folder, starts)
         unroutable = _unroutable_packets()
         server = await proxy.listen(ENGINE)

@@ -6,7 +6,6 @@ are not leaks. If all seeds have the same answer, only the text that the lab sup
 commands, labels and logs.
 """
 
-import json
 import re
 from collections.abc import Iterator
 from contextlib import closing
@@ -16,6 +15,7 @@ from typing import Any, NamedTuple
 from shoal.course.checks.cluster_checks import initial_cluster_state
 from shoal.course.loading.load import LabFile
 from shoal.course.values import contains_whole_value
+from shoal.docker import api
 from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.testbed import SimulatedTestbed
 
@@ -94,24 +94,27 @@ async def _collect_docker_command_outputs(testbed: SimulatedTestbed, node: str) 
     `docker ps` is left out, because `docker inspect` shows the same information.
     """
 
-    async def get(path: str) -> Any:
-        outcome = await testbed.request(node, "GET", path)
-        return json.loads(outcome.text) if outcome.code == 200 else {}  # a student gets that error, too
+    async def whole(call: api.Call[Any]) -> object:
+        shown = await api.try_send(testbed, node, call.whole())
+        return {} if shown is None else shown  # a student gets that error, too
 
     outputs: dict[str, object] = {}
-    for container in await get("/containers/json?all=1"):
-        name, path = container["Names"][0].removeprefix("/"), f"/containers/{container['Id']}"
-        processes = (await get(f"{path}/top")).get("Processes") or ()
-        outputs[f"docker inspect {name}"] = await get(f"{path}/json")
+    for container in await api.try_send(testbed, node, api.containers.ps(ended=True)) or ():
+        name = container.name
+        top = await api.try_send(testbed, node, api.containers.top(container.id))
+        processes = top.processes if top and top.processes else ()
+        outputs[f"docker inspect {name}"] = await whole(api.containers.inspect(container.id))
         outputs[f"docker top {name}"] = {"Processes": [columns[-1] for columns in processes]}
         outputs[f"docker logs {name}"] = {
             "log": (await testbed.clients.tail_container_logs(node, name, LOG_LINES)).text
         }
-    for network in await get("/networks"):
-        outputs[f"docker network inspect {network['Name']}"] = await get(f"/networks/{network['Id']}")
-    for kind in ("service", "node", "volume"):
-        outputs[f"docker {kind} inspect"] = await get(f"/{kind}s")
-    return {**outputs, "docker service ps": await get("/tasks")}
+    for network in await api.try_send(testbed, node, api.networks.ls()) or ():
+        outputs[f"docker network inspect {network.name}"] = await whole(api.networks.inspect(network.id))
+    outputs["docker service inspect"] = await whole(api.services.ls())
+    outputs["docker node inspect"] = await whole(api.swarm.nodes())
+    outputs["docker volume inspect"] = await whole(api.volumes.ls())
+    outputs["docker service ps"] = await whole(api.services.tasks())
+    return outputs
 
 
 def _texts_in_json(command: str, path: tuple[str, ...], value: object) -> Iterator[DockerOutputString]:

@@ -1,12 +1,14 @@
 """Attaches to a stream of a live node, such as that of a `docker exec`, through the node's unix socket."""
 
 import asyncio
+from collections.abc import Callable
 from pathlib import Path
 from typing import cast
-from urllib.parse import quote
 
+from shoal.docker.api import containers, execs
+from shoal.docker.api.call import Call
+from shoal.docker.api.errors import CommandNotStarted
 from shoal.testbed.channel import ExecStreams
-from shoal.testbed.engine_api import CommandNotStarted
 
 START = (
     "POST {} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
@@ -19,12 +21,25 @@ async def start_exec(socket_path: Path, identity: str) -> ExecStreams:
 
     Raises CommandNotStarted.
     """
-    return await _attach(socket_path, f"/exec/{identity}/start?systemerr=1")
+    return await _attach(socket_path, execs.start(identity).path)
 
 
 async def open_requests(socket_path: Path, container: str) -> ExecStreams:
     """Return a channel for requests that the node sends from a container. Raises CommandNotStarted."""
-    return await _attach(socket_path, f"/containers/{quote(container)}/shoal-requests")
+    return await _attach(socket_path, f"{containers.path_of(container)}/shoal-requests")
+
+
+async def follow(socket_path: Path, call: Call[None], on_data: Callable[[], None]) -> None:
+    """Send a call whose response is a stream, and report each piece of it until it ends. Raises OSError."""
+    reader, writer = await asyncio.open_unix_connection(socket_path)
+    try:
+        writer.write(
+            f"{call.method} {call.path} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n".encode()
+        )
+        while await reader.read(1 << 16):
+            on_data()
+    finally:
+        writer.close()
 
 
 async def _attach(socket_path: Path, path: str) -> ExecStreams:

@@ -1,11 +1,12 @@
-"""A blocking client for a node's Docker Engine API, over its unix socket.
+"""Sends calls of the Engine API over a node's unix socket, and blocks until their results come.
 
-For concurrent requests, call it from threads, as testbed/testbed.py does. docker-py would work too, but its
-import takes 0.15 s, which would slow down every `shoal status`.
+For concurrent calls, use threads, as engines/live/testbed.py does. docker-py would work too, but its import
+takes 0.15 s, which would slow down every `shoal status`.
 """
 
 import contextlib
 import http.client
+import io
 import json
 import select
 import shutil
@@ -15,29 +16,19 @@ import time
 from collections.abc import Coroutine, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any, cast
-from urllib.parse import urlencode
 
+from shoal.docker.api import containers, execs
+from shoal.docker.api.call import Call
+from shoal.docker.api.errors import EngineApiError
 from shoal.system.machine import timeouts
-from shoal.testbed import engine_api
-from shoal.testbed.engine_api import EngineApiError as EngineApiError
-from shoal.testbed.engine_api import response_body_or_raise
-from shoal.testbed.interface import Outcome
+from shoal.testbed.response import Response
+lazy from shoal.testbed.interface import Outcome
 
-TIMED_OUT = 504
-"""The HTTP status that the client reports when a node does not answer within the client's own timeout."""
 NOT_RELAYED = "Shoal-Not-Relayed"
 """The header of a response that comes from a relay, because the request has not reached its node."""
 TIMEOUT_S = 5.0
 IDLE_MAX, IDLE_S = 16, 30.0
 """How many connections are kept for later requests, and how long. A node closes them after 75 s."""
-
-
-def timeout_of_stop(path: str) -> float | None:
-    """Return the timeout in seconds of a stop with a long grace period; None for any other request."""
-    _, is_stop, grace = path.partition("/stop?t=")
-    if not (is_stop and grace.isdecimal()) or int(grace) < timeouts.HANG_S / 2:
-        return None
-    return int(grace) + timeouts.HANG_S * timeouts.timeout_scale_factor()
 
 
 class EngineClient:
@@ -74,6 +65,10 @@ class EngineClient:
             with contextlib.suppress(OSError):
                 connected.shutdown(socket.SHUT_RDWR)
 
+    def send[Result](self, call: Call[Result], *, timeout_s: float | None = None) -> Result:
+        """Send a call, and return its result. ``timeout_s`` is as for request()."""
+        return call.result_of(self.request(call.method, call.path, call.body, timeout_s=timeout_s))
+
     def request(
         self,
         method: str,
@@ -82,11 +77,11 @@ class EngineClient:
         *,
         timeout_s: float | None = None,
         received: bytearray | None = None,
-    ) -> tuple[int, bytes]:
-        """Send an Engine API request, and return the response's status and body, even for an HTTP error.
+    ) -> Response:
+        """Send a request, and return the response, even if its status is an error.
 
         ``timeout_s`` overrides the client's default timeout, in real seconds. If the default timeout expires,
-        the EngineApiError has status 504. Pass a buffer as ``received`` to collect the body while it arrives.
+        the EngineApiError is late. Pass a buffer as ``received`` to collect the body while it arrives.
         """
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
@@ -107,15 +102,15 @@ class EngineClient:
                 timeouts.Deadline(self._timeout_s).wait_readable(connected.fileno())
             response = connection.getresponse()
             if response.getheader(NOT_RELAYED):
-                raise EngineApiError(json.loads(response.read())["message"], 0)
+                raise EngineApiError(json.loads(response.read())["message"])
             while received is not None and (piece := response.read1()):
                 received += piece
             data = response.read() if received is None else bytes(received) + response.read()
             is_reusable = not response.will_close
-            return response.status, data
+            return Response(response.status, data)
         except (OSError, http.client.HTTPException) as error:
-            status = TIMED_OUT if isinstance(error, TimeoutError) and not timeout_s else 0
-            raise EngineApiError(f"{self._name} does not answer: {error}", status) from None
+            is_late = isinstance(error, TimeoutError) and not timeout_s
+            raise EngineApiError(f"{self._name} does not answer: {error}", is_late=is_late) from None
         finally:
             self._open.discard(connected)
             with self._lock:
@@ -136,27 +131,13 @@ class EngineClient:
                 connected.close()
         return None
 
-    def request_json(
-        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
-    ) -> Any:
-        """Send a request; return the decoded JSON response, or None if it is empty."""
-        data = self.request_bytes(method, path, body, timeout_s=timeout_s, **query)
-        return json.loads(data) if data.strip() else None
+    def transfer[Result](self, call: Call[Result], body: IO[bytes] | None = None) -> Result:
+        """Send a call whose body is a file, or whose response comes slowly, and return its result."""
+        self.download(call, answer := io.BytesIO(), body)
+        return call.decode(answer.getvalue())
 
-    def request_bytes(
-        self, method: str, path: str, body: object = None, *, timeout_s: float | None = None, **query: object
-    ) -> bytes:
-        """Send a request; return the response body."""
-        target = path + (f"?{urlencode(query)}" if query else "")
-        return response_body_or_raise(*self.request(method, target, body, timeout_s=timeout_s))
-
-    def stream_request(
-        self, method: str, path: str, output: IO[bytes], body: IO[bytes] | None = None
-    ) -> None:
-        """Send an Engine API request without buffering its data in memory.
-
-        The request body, if any, is read from the file ``body``. The response is written to ``output``.
-        """
+    def download(self, call: Call[Any], output: IO[bytes], body: IO[bytes] | None = None) -> None:
+        """Send a call, and write the body of its response to a file, without holding it in memory."""
         with contextlib.closing(http.client.HTTPConnection("localhost", blocksize=1 << 20)) as connection:
             connection.sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
             try:
@@ -164,12 +145,12 @@ class EngineClient:
                     max(self._timeout_s, timeouts.HANG_S) * timeouts.timeout_scale_factor()
                 )
                 connection.sock.connect(str(self._path))
-                connection.request(method, path, body)
+                connection.request(call.method, call.path, body)
                 if (response := connection.getresponse()).status >= 400:
-                    response_body_or_raise(response.status, response.read())
+                    raise EngineApiError.of_response(Response(response.status, response.read()))
                 shutil.copyfileobj(response, output)
             except (OSError, http.client.HTTPException) as error:
-                raise EngineApiError(f"a transfer with {self._name} has failed: {error}", 0) from None
+                raise EngineApiError(f"a transfer with {self._name} has failed: {error}") from None
 
     def run_container(
         self,
@@ -183,13 +164,11 @@ class EngineClient:
         """Do what `docker run --rm` does; return the exit code and the output."""
         identity = self.create_container(image, command, network=network, name=name)
         try:
-            self.request_json("POST", f"/containers/{identity}/start")
-            ended = self.request_json(
-                "POST", f"/containers/{identity}/wait", timeout_s=timeout_s or self._program_s
-            )
-            return ended["StatusCode"], self.read_container_logs(identity)
+            self.send(containers.start(identity))
+            ended = self.send(containers.wait(identity), timeout_s=timeout_s or self._program_s)
+            return ended.status_code, self.send(containers.logs(identity))
         finally:
-            self.request_json("DELETE", f"/containers/{identity}", force=1)
+            self.send(containers.remove(identity, force=True))
 
     def create_container(
         self,
@@ -212,12 +191,7 @@ class EngineClient:
             "HostConfig": {"NetworkMode": network, "PortBindings": bindings},
             **({"Cmd": command} if command else {}),
         }
-        query = {"name": name} if name else {}
-        return str(self.request_json("POST", "/containers/create", body, timeout_s=None, **query)["Id"])
-
-    def read_container_logs(self, container: str, **options: int) -> str:
-        """Return what `docker logs` shows. ``options`` are query parameters, such as tail."""
-        return _run_without_event_loop(engine_api.logs(self._make_send_function(), container, **options)).text
+        return self.send(containers.create(body, name)).id
 
     def exec_in_container(
         self, container: str, command: Sequence[str], timeout_s: float | None = None
@@ -235,24 +209,16 @@ class EngineClient:
         environment: Sequence[str] = (),
     ) -> Outcome:
         """Run a command as `docker exec` does; return its exit code and output, also split by stream."""
-        return _run_without_event_loop(
-            engine_api.execute(
-                self._make_send_function(timeout_s or self._program_s, received),
-                container,
-                command,
-                environment,
-            )
-        )
 
-    def _make_send_function(
-        self, exec_timeout_s: float | None = None, received: bytearray | None = None
-    ) -> engine_api.Send:
-        async def send(method: str, path: str, body: object) -> tuple[int, bytes]:
-            if path.partition("?")[0].endswith("/start"):
-                return self.request(method, path, body, timeout_s=exec_timeout_s, received=received)
+        async def request(method: str, path: str, body: object) -> Response:
             return self.request(method, path, body)
 
-        return send
+        async def request_start(method: str, path: str, body: object) -> Response:
+            return self.request(method, path, body, timeout_s=timeout_s or self._program_s, received=received)
+
+        return _run_without_event_loop(
+            execs.execute(request, container, command, environment, request_start=request_start)
+        )
 
 
 def _run_without_event_loop(call: Coroutine[None, None, Outcome]) -> Outcome:

@@ -1,15 +1,15 @@
 """Supports idle Compose services: their containers only wait, and `exec` steps run their commands."""
 
-import json
 from collections.abc import Iterable, Sequence
-from urllib.parse import quote
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose import deploy
 from shoal.docker.compose.names import Model, image_of
 from shoal.docker.compose.placed import ComposeProjectOnHosts, without_keys
-from shoal.docker.deployment.tracker import error_message, ok
+from shoal.docker.deployment.failures import request_failure
 from shoal.testbed.failure_facts import FailureFacts
-from shoal.testbed.interface import StepFailed, Testbed, request_failure
+from shoal.testbed.interface import StepFailed, Testbed
 
 ALL_PROFILES = "x-shoal-all-profiles"
 """The key under which a model with inactive services holds the model with all profiles."""
@@ -65,13 +65,12 @@ async def command_in_service(
     service = project.model["services"][name]
     entrypoint, command = unescaped(service.get("entrypoint")), given or unescaped(service.get("command"))
     if service.get("entrypoint") is None:  # any entrypoint also discards the command of the image
-        path = f"/images/{quote(image_of(project.model, name))}/json"
-        if not ok(answer := await testbed.request(project.node_of(name), "GET", path)):
-            raise StepFailed(
-                f"the image of {name} cannot be read: {error_message(answer)}", request_failure(answer)
-            )
-        config = json.loads(answer.text)["Config"]
-        entrypoint, command = tuple(config.get("Entrypoint") or ()), command or tuple(config.get("Cmd") or ())
+        inspection = api.images.inspect(image_of(project.model, name))
+        try:
+            config = (await api.send(testbed, project.node_of(name), inspection)).config
+        except EngineApiError as error:
+            raise StepFailed(f"the image of {name} cannot be read: {error}", request_failure(error)) from None
+        entrypoint, command = config.entrypoint or (), command or config.cmd or ()
     if not any(entrypoint + command):
         raise StepFailed(f"{name} has no command: write one after --", FailureFacts("no command"))
     return entrypoint + command if any(entrypoint) else command

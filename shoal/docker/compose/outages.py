@@ -1,17 +1,18 @@
 """Records when the containers of a Compose project go down, and when they come back."""
 
 import asyncio
-import json
 import re
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker import api
+from shoal.docker.api.containers import ListedContainer
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.scenario.results.result import Outage, ServiceResult
-from shoal.testbed.interface import Outcome, Testbed
+from shoal.testbed.interface import Testbed
 
 POLL_S = 0.25
 STATES_MAX = 100
@@ -21,9 +22,9 @@ DONE = "exited (0)"
 UP = ("running", "healthy")
 
 
-def parse_container_state(listed: Mapping[str, Any]) -> str:
+def parse_container_state(listed: ListedContainer) -> str:
     """Return a container's state from its entry in `docker ps`, such as "healthy" or "exited (1)"."""
-    state, detail = str(listed["State"]), re.search(r"\((?:health: )?(.+?)\)", listed["Status"])
+    state, detail = listed.state, re.search(r"\((?:health: )?(.+?)\)", listed.status)
     if detail and state == "exited":
         return f"exited ({detail[1]})"
     return detail[1] if detail and state == "running" else state
@@ -88,24 +89,32 @@ class ContainerOutageRecorder:
             await self._poll_host(node)
 
     async def _poll_host(self, node: str) -> None:
-        asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))
+        asking = asyncio.ensure_future(self._list_containers(node))
         try:
             # A frozen host gets no second request, for each one holds a thread.
             while (await asyncio.wait([asking], timeout=POLL_S))[1]:
                 if self._is_away(node):  # else it is only slow
-                    self._record_states(node, Outcome(-1, ""), self._testbed.now())
-            if not (answer := asking.result()).is_late:
+                    self._record_states(node, None, self._testbed.now())
+            answer = asking.result()
+            if not isinstance(answer, EngineApiError):
                 self._record_states(node, answer, self._testbed.now())
+            elif not answer.is_late:
+                self._record_states(node, None, self._testbed.now())
         finally:
             asking.cancel()
 
-    def _record_states(self, node: str, answer: Outcome, at: float) -> None:
-        listed = json.loads(answer.text) if ok(answer) else ()
-        states = {
-            name: parse_container_state(container) for container in listed for name in container["Names"]
-        }
+    async def _list_containers(self, node: str) -> list[ListedContainer] | EngineApiError:
+        """Return a host's containers. An error is returned too, because nobody may wait for this any more."""
+        try:
+            return await api.send(self._testbed, node, api.containers.ps(ended=True))
+        except EngineApiError as error:
+            return error
+
+    def _record_states(self, node: str, listed: list[ListedContainer] | None, at: float) -> None:
+        """Record the states of a host's containers. ``listed`` is None if the host is away."""
+        states = {container.name: parse_container_state(container) for container in listed or ()}
         for name, service in self.services.items():
-            state = states.get(f"/{name}", "removed" if ok(answer) else NO_HOST)
+            state = states.get(name, NO_HOST if listed is None else "removed")
             if service.node == node and state != service.state:
                 self.services[name] = with_updated_state_and_outages(service, state, at)
                 if service.state:

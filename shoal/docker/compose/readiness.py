@@ -1,14 +1,15 @@
 """Waits for a container of a Compose project to start, and decides when to give up."""
 
 import asyncio
-import json
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.api.containers import State
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.failures import request_failure
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import CERTAIN_EXIT_CODES, FailureFacts
-from shoal.testbed.interface import StepFailed, request_failure
+from shoal.testbed.interface import StepFailed
 
 POLL_S = 0.2
 STEADY_S = 2.0
@@ -29,25 +30,25 @@ class ServiceUnhealthy(ProjectStartFailed):
     """A container runs, but its health check fails."""
 
 
-def container_health_or_status(state: Mapping[str, Any]) -> str:
+def container_health_or_status(state: State) -> str:
     """Return a container's health if it is running and has a health check, and otherwise its status."""
-    if state["Status"] == "running" and "Health" in state:
-        return str(state["Health"]["Status"])
-    return str(state["Status"])
+    if state.status == "running" and state.health:
+        return state.health.status
+    return state.status
 
 
-def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, waited_s: float) -> None:
+def raise_if_startup_failed(name: str, state: State, restarts: int, waited_s: float) -> None:
     """Raise ProjectStartFailed if a container keeps crashing, has exited, is unhealthy or takes too long."""
     status = container_health_or_status(state)
-    code = f" with exit code {state['ExitCode']}" if state["ExitCode"] else ""
-    cause = f"service {name}: {status}, exit code {state['ExitCode']}"
+    code = f" with exit code {state.exit_code}" if state.exit_code else ""
+    cause = f"service {name}: {status}, exit code {state.exit_code}"
     if status == "restarting" and restarts >= RESTARTS_MAX and waited_s > RESTARTING_S:
         facts = FailureFacts(cause, is_certain=True)
         raise ProjectStartFailed(
             f"the service {name} does not come up: it has ended {restarts} times{code}", facts
         )
     if status in ("exited", "unhealthy") or waited_s > READY_S:
-        facts = FailureFacts(cause, is_certain=state["ExitCode"] in CERTAIN_EXIT_CODES)
+        facts = FailureFacts(cause, is_certain=state.exit_code in CERTAIN_EXIT_CODES)
         failure = ServiceUnhealthy if status == "unhealthy" else ProjectStartFailed
         raise failure(f"the service {name} does not come up: it is {status}{code}", facts)
 
@@ -62,14 +63,15 @@ async def wait_for_container(
     begun = changed = timeouts.now()
     started, logged = "", set[bool]()
     while True:
-        if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
-            raise ProjectStartFailed(error_message(answer), request_failure(answer))
-        shown, now = json.loads(answer.text), timeouts.now()
-        state, restarts = shown["State"], shown["RestartCount"]
-        if state["StartedAt"] != started:
-            started, changed = state["StartedAt"], now
+        try:
+            shown = await docker.inspect(name)
+        except EngineApiError as error:
+            raise ProjectStartFailed(str(error), request_failure(error)) from None
+        state, restarts, now = shown.state, shown.restart_count, timeouts.now()
+        if state.started_at != started:
+            started, changed = state.started_at, now
         status = container_health_or_status(state)
-        if status == "exited" and not state["ExitCode"]:
+        if status == "exited" and not state.exit_code:
             docker.containers[name].expected = False
             break
         steady = not restarts or now - changed >= STEADY_S

@@ -1,13 +1,13 @@
 """Removes a Compose project from all its hosts at once, without a grace period."""
 
 import asyncio
-import json
 from collections.abc import Collection, Mapping
-from urllib.parse import quote
+from http import HTTPStatus
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.names import NAME, PROJECT_LABEL, SERVICE_LABEL
 from shoal.docker.compose.volumes import Volume
-from shoal.docker.deployment.tracker import error_message, ok
 from shoal.testbed.interface import Testbed
 
 
@@ -17,23 +17,24 @@ async def remove_project(
     """Remove the containers of a project, and its volumes that are not external; return the failures."""
     problems = []
 
-    async def send(node: str, method: str, path: str) -> str:
-        if ok(answer := await testbed.request(node, method, path)):
-            return answer.text
-        if answer.code != 404:
-            problems.append(f"the project stays on {node}: {error_message(answer)}")
-        return ""
+    async def send[Result](node: str, call: api.Call[Result]) -> Result | None:
+        try:
+            return await api.send(testbed, node, call)
+        except EngineApiError as error:
+            if error.status != HTTPStatus.NOT_FOUND:
+                problems.append(f"the project stays on {node}: {error}")
+            return None
 
     async def remove_containers(node: str) -> None:
-        for container in json.loads(await send(node, "GET", "/containers/json?all=1") or "[]"):
-            labels = container["Labels"]
+        for container in await send(node, api.containers.ps(ended=True)) or ():
+            labels = container.labels
             if labels.get(PROJECT_LABEL) == NAME and labels.get(SERVICE_LABEL) in services:
-                await send(node, "DELETE", f"/containers/{container['Id']}?force=1&v=1")
+                await send(node, api.containers.remove(container.id, force=True, volumes=True))
 
     async def remove_volumes(node: str) -> None:
         for volume in volumes_by_host[node].values():
             if not volume.get("external"):
-                await send(node, "DELETE", f"/volumes/{quote(volume['name'])}")
+                await send(node, api.volumes.remove(volume["name"]))
 
     await asyncio.gather(*map(remove_containers, volumes_by_host))
     await asyncio.gather(*map(remove_volumes, volumes_by_host))  # now no other host writes to a shared one

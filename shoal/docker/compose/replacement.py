@@ -1,14 +1,16 @@
 """Replaces a container by a new one: with empty volumes for `loses_files`, or with its named volumes."""
 
 import asyncio
-import json
-from functools import partial
 from pathlib import PurePosixPath
 from typing import Any
-from urllib.parse import quote
 
 from msgspec.structs import replace
 
+from shoal.docker import api
+from shoal.docker.api.call import typed
+from shoal.docker.api.containers import Container
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.api.volumes import Volume
 from shoal.docker.compose.binds import Bind, binds_of, binds_of_data_folders, declared_data_folders
 from shoal.docker.compose.databases import DATA_FOLDERS
 from shoal.docker.compose.names import PROJECT_LABEL
@@ -17,20 +19,16 @@ from shoal.docker.compose.volumes import SHARED_LABEL
 from shoal.docker.deployment.commands import TrackedContainer
 from shoal.docker.deployment.mounts import mount_sources, storage_at
 from shoal.docker.deployment.processes import read_processes
-from shoal.docker.deployment.tracker import DockerClient, is_success_or_unchanged, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.access import is_path_in_folders
 from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import ADVICE
-from shoal.testbed.interface import Outcome, Testbed
+from shoal.testbed.interface import Testbed
 
 FILES_SHOWN = 3
-
-
-class _ReplacementRefused(Exception):
-    def __init__(self, outcome: Outcome) -> None:
-        self.outcome = outcome
+ANONYMOUS_LABEL = "com.docker.volume.anonymous"
 
 
 def with_replaced_containers(scenario: Scenario, project: ComposeProjectOnHosts) -> Scenario:
@@ -78,10 +76,8 @@ class ContainerReplacer:
     async def describe_files_at_risk(self, name: str) -> list[str]:
         """Return a note on the files that a container is writing, and that a new one will not have."""
         container = await read_processes(self._docker, name)
-        answer = await self._docker.send_container_request(name, "GET", "/json")
-        if not ok(answer):
+        if (inspected := await self._docker.try_inspect(name)) is None:
             return []
-        inspected = json.loads(answer.text)
         files = dict.fromkeys(file for process in container.processes for file in process.written_files)
         lost = [
             file
@@ -91,97 +87,79 @@ class ContainerReplacer:
         shown = list_paths(lost, len(lost), FILES_SHOWN)
         return [f"it was writing {shown}, outside its named volumes"] if lost else []
 
-    async def replace_container(self, name: str) -> Outcome:
-        """Stop and remove a container with its anonymous volumes, and start one with the same settings."""
-        placed = self._docker.containers[name]
-        ask, path = partial(_request_json, self._testbed, placed.node), f"/containers/{quote(name)}"
+    async def replace_container(self, name: str) -> None:
+        """Stop and remove a container with its anonymous volumes, and start one with the same settings.
+
+        Raises EngineApiError.
+        """
+        node = self._docker.containers[name].node
         self._leaving.add(name)
         self._all_gone.clear()
         try:
-            try:
-                inspected = await ask("GET", f"{path}/json")
-                if not is_success_or_unchanged(stopped := await self._docker.change_state(name, "stop")):
-                    return stopped
-                await ask("DELETE", f"{path}?force=1&v=1")
-            finally:
-                self._leaving.discard(name)
-                if not self._leaving:
-                    self._all_gone.set()
-            await self._all_gone.wait()
-            await ask("POST", f"/containers/create?name={quote(name)}", create_request_body(inspected))
-        except _ReplacementRefused as refused:
-            return refused.outcome
-        return await self._docker.change_state(name, "start")
+            whole = await api.send(self._testbed, node, api.containers.inspect(name).whole())
+            await self._docker.change_state(name, "stop")
+            await api.send(self._testbed, node, api.containers.remove(name, force=True, volumes=True))
+        finally:
+            self._leaving.discard(name)
+            if not self._leaving:
+                self._all_gone.set()
+        await self._all_gone.wait()
+        await api.send(self._testbed, node, api.containers.create(create_request_body(whole), name))
+        await self._docker.change_state(name, "start")
 
 
-async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: TrackedContainer) -> Outcome:
+async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: TrackedContainer) -> None:
     """Remove a container and its private volumes, and start a new container with the same settings.
 
-    Return a failed outcome if a mount in a data folder cannot be emptied, such as a bind mount. If the
+    Raises EngineApiError, also if a mount in a data folder cannot be emptied, such as a bind mount. If the
     container has no declared data folders, every writable mount is assumed to hold data.
     """
-    try:
-        inspected = await _request_json(testbed, placed.node, "GET", f"/containers/{quote(name)}/json")
-        volumes = await _private_volumes(testbed, name, placed, inspected)
-        ask = partial(_request_json, testbed, placed.node)
-        placed.expected = False
-        await ask("DELETE", f"/containers/{quote(name)}?force=1&v=1")
-        for volume in volumes:
-            await ask("DELETE", f"/volumes/{quote(volume['Name'])}?force=1")
-            if PROJECT_LABEL in (volume["Labels"] or {}):  # the others were anonymous
-                await ask("POST", "/volumes/create", {key: volume[key] for key in ("Name", "Labels")})
-        await ask("POST", f"/containers/create?name={quote(name)}", create_request_body(inspected))
-        await ask("POST", f"/containers/{quote(name)}/start")
-    except _ReplacementRefused as refused:
-        return refused.outcome
+    node = placed.node
+    whole = await api.send(testbed, node, api.containers.inspect(name).whole())
+    volumes = await _private_volumes(testbed, name, placed, typed(whole, Container))
+    placed.expected = False
+    await api.send(testbed, node, api.containers.remove(name, force=True, volumes=True))
+    for volume in volumes:
+        await api.send(testbed, node, api.volumes.remove(volume.name, force=True))
+        if PROJECT_LABEL in (volume.labels or {}):  # the others were anonymous
+            await api.send(testbed, node, api.volumes.create(volume.name, volume.labels))
+    await api.send(testbed, node, api.containers.create(create_request_body(whole), name))
+    await api.send(testbed, node, api.containers.start(name))
     placed.expected = placed.spec.restart in ("always", "unless-stopped")
-    return Outcome(204, "")
-
-
-async def _request_json(testbed: Testbed, node: str, method: str, path: str, body: object = None) -> Any:
-    if not ok(outcome := await testbed.request(node, method, path, body)):
-        raise _ReplacementRefused(outcome)
-    return json.loads(outcome.text or "null")
 
 
 async def _private_volumes(
-    testbed: Testbed, name: str, placed: TrackedContainer, inspected: Any
-) -> list[Any]:
+    testbed: Testbed, name: str, placed: TrackedContainer, inspected: Container
+) -> list[Volume]:
     """Return the writable volumes that only this container uses, and that are therefore safe to empty."""
     folders, volumes = normalize_folder_paths(placed.spec.data), []
-    for mount in inspected["Mounts"]:
-        if not mount["RW"] or mount["Type"] == "tmpfs":
+    for mount in inspected.mounts:
+        if not mount.is_writable or mount.type == "tmpfs":
             continue
         reason = "it is a bind mount"
-        if mount["Type"] == "volume":
-            volume = await _request_json(testbed, placed.node, "GET", f"/volumes/{quote(mount['Name'])}")
-            query = quote(json.dumps({"volume": [mount["Name"]]}))
-            users = await _request_json(
-                testbed, placed.node, "GET", f"/containers/json?all=1&filters={query}"
-            )
-            labels = volume["Labels"] or {}
-            is_ours = labels.get(PROJECT_LABEL) == inspected["Config"]["Labels"].get(PROJECT_LABEL)
-            is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in mount_sources(
-                inspected
-            )
+        if mount.type == "volume":
+            volume = await api.send(testbed, placed.node, api.volumes.inspect(mount.name))
+            listing = api.containers.ps(ended=True, filters={"volume": [mount.name]})
+            users = await api.send(testbed, placed.node, listing)
+            labels = volume.labels or {}
+            is_ours = labels.get(PROJECT_LABEL) == inspected.config.labels.get(PROJECT_LABEL)
+            is_anonymous = ANONYMOUS_LABEL in labels and mount.name not in mount_sources(inspected)
             if len(users) > 1 or SHARED_LABEL in labels:
                 reason = "another container mounts that volume, too"
-            elif volume["Options"] or not (is_ours or is_anonymous):
+            elif volume.options or not (is_ours or is_anonymous):
                 reason = "that volume is external, or has driver_opts"
             else:
                 volumes.append(volume)
                 continue
-        place = mount["Destination"]
+        place = mount.destination
         if not folders or any(PurePosixPath(place).is_relative_to(folder) for folder in folders):
             advice = "" if folders else f". If its data are elsewhere, {ADVICE}"
-            raise _ReplacementRefused(
-                Outcome(-1, f"{name} cannot lose its files in {place}: {reason}{advice}")
-            )
+            raise EngineApiError(f"{name} cannot lose its files in {place}: {reason}{advice}")
     return volumes
 
 
 def create_request_body(inspected: Any) -> dict[str, Any]:
-    """Return the body of POST /containers/create for a container like the inspected one."""
+    """Return the body that creates a container like the one whose whole `docker inspect` is given."""
     own_name = inspected["Id"][:12]
     endpoints = {
         network: {

@@ -1,17 +1,16 @@
 """Finds the addresses that a container or a service has, as another container sees them."""
 
-import json
 from http import HTTPStatus
 from ipaddress import ip_address, ip_network
-from typing import Any
-from urllib.parse import quote
 
-from shoal.docker.deployment.tracker import DockerClient, error_message
+from shoal.docker import api
+from shoal.docker.api.containers import Endpoint
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed, Testbed
 from shoal.testbed.snapshot import SwarmSnapshot
 
-_KEYS = "IPAddress", "GlobalIPv6Address"
 _UNKNOWN = FailureFacts("addresses", is_unknown=True)
 
 
@@ -31,7 +30,7 @@ class AddressFinder:
         endpoints = await self._endpoints_of(target)
         if "host" in endpoints:
             return [await self._lan_address_of(placed.node)]
-        addresses = [endpoint[key] for endpoint in endpoints.values() for key in _KEYS if endpoint[key]]
+        addresses = [address for endpoint in endpoints.values() for address in endpoint.addresses]
         if here == placed.node:
             return addresses
         # Each host has its own 172.17.0.2. From here, such an address leads to another container.
@@ -46,30 +45,30 @@ class AddressFinder:
     async def addresses_by_network(self, target: str) -> dict[str, set[str]]:
         """Return a container's addresses by the network's id."""
         return {
-            endpoint["NetworkID"]: {endpoint[key] for key in _KEYS if endpoint[key]}
+            endpoint.network_id: set(endpoint.addresses)
             for endpoint in (await self._endpoints_of(target)).values()
         }
 
-    async def _endpoints_of(self, name: str) -> dict[str, Any]:
+    async def _endpoints_of(self, name: str) -> dict[str, Endpoint]:
         if (placed := self._docker.containers.get(name)) is None or placed.node not in self._docker.living:
             return {}
-        shown = await self._read(placed.node, f"/containers/{quote(name)}/json")
-        if shown and (mode := shown["HostConfig"]["NetworkMode"]).startswith("container:"):
-            shown = await self._read(placed.node, f"/containers/{quote(mode.partition(':')[2])}/json")
-        return dict(shown["NetworkSettings"]["Networks"]) if shown and shown["State"]["Running"] else {}
+        shown = await self._read(placed.node, api.containers.inspect(name))
+        if shown and (mode := shown.host_config.network_mode).startswith("container:"):
+            shown = await self._read(placed.node, api.containers.inspect(mode.partition(":")[2]))
+        return shown.network_settings.networks if shown and shown.state.running else {}
 
     async def _lan_address_of(self, node: str) -> str:
-        if address := (await self._read(node, "/info"))["Swarm"]["NodeAddr"]:
-            return str(address)
+        if (info := await self._read(node, api.system.info())) and info.swarm.node_addr:
+            return info.swarm.node_addr
         raise StepFailed(f"{node} is in no swarm, so its address is unknown: write the address", _UNKNOWN)
 
-    async def _read(self, node: str, path: str) -> Any:
-        outcome = await self._testbed.request(node, "GET", path)
-        if outcome.code == HTTPStatus.NOT_FOUND:
-            return None
-        if outcome.code != HTTPStatus.OK:
-            raise StepFailed(f"{node} did not tell the addresses: {error_message(outcome)}", _UNKNOWN)
-        return json.loads(outcome.text)
+    async def _read[Result](self, node: str, call: api.Call[Result]) -> Result | None:
+        try:
+            return await api.send(self._testbed, node, call)
+        except EngineApiError as error:
+            if error.status == HTTPStatus.NOT_FOUND:
+                return None
+            raise StepFailed(f"{node} did not tell the addresses: {error}", _UNKNOWN) from None
 
 
 def _addresses_in_store(name: str, snapshot: SwarmSnapshot) -> list[str]:

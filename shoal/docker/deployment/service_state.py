@@ -1,8 +1,10 @@
 """Derives a service's state from a manager's API responses: how many tasks run, where, and their errors."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+
+from shoal.docker.api.services import Service, Task
+from shoal.docker.api.swarm import Node
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,25 +36,17 @@ class ServiceState:
 
 
 def service_state(
-    service: Mapping[str, Any],
-    tasks: Sequence[Mapping[str, Any]],
-    up_to_date: Sequence[Mapping[str, Any]],
-    nodes: Sequence[Mapping[str, Any]],
+    service: Service, tasks: Sequence[Task], up_to_date: Sequence[Task], nodes: Sequence[Node]
 ) -> ServiceState:
-    """Build a swarm service's state from the responses to GET /services, /tasks and /nodes.
-
-    ``up_to_date`` lists the tasks that use the service's latest spec.
-    """
-    names = {
-        node["ID"]: node["Description"]["Hostname"] for node in nodes if node["Status"]["State"] != "down"
-    }
-    current = {task["ID"] for task in up_to_date if task["DesiredState"] == "running"}
-    running = [task for task in tasks if task["Status"]["State"] == "running" and task.get("NodeID") in names]
-    newest = sorted(tasks, key=lambda task: str(task["CreatedAt"]), reverse=True)
+    """Build a swarm service's state. ``up_to_date`` lists the tasks that use the service's latest spec."""
+    names = {node.id: node.description.hostname for node in nodes if node.status.state != "down"}
+    current = {task.id for task in up_to_date if task.desired_state == "running"}
+    running = [task for task in tasks if task.status.state == "running" and task.node_id in names]
+    newest = sorted(tasks, key=lambda task: task.created_at, reverse=True)
     return ServiceState(
-        wanted=service["ServiceStatus"]["DesiredTasks"],
-        nodes=tuple(names[task["NodeID"]] for task in running),
-        outdated=sum(task["ID"] not in current for task in running),
-        update=service.get("UpdateStatus", {}).get("State", ""),
-        errors=tuple(error for task in newest if (error := task["Status"].get("Err", ""))),
+        wanted=service.service_status.desired_tasks,
+        nodes=tuple(names[task.node_id] for task in running),
+        outdated=sum(task.id not in current for task in running),
+        update=service.update_status.state,
+        errors=tuple(task.status.error for task in newest if task.status.error),
     )

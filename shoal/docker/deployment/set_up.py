@@ -3,22 +3,20 @@
 import asyncio
 import shlex
 from collections.abc import Awaitable, Callable, Iterator, Mapping
+from http import HTTPStatus
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import COMMAND_S
+from shoal.docker.deployment.failures import request_failure
 from shoal.docker.deployment.swarm_client import SwarmClient
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.errors import TimedOut
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.injections import has_call_faults
 from shoal.scenario.schema.model import Scenario
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import INVALID_NETWORK, FailureFacts
-from shoal.testbed.interface import (
-    StepFailed,
-    Testbed,
-    describe_error_and_record_timeout,
-    request_failure,
-)
+from shoal.testbed.interface import StepFailed, Testbed, describe_error_and_record_timeout
 
 POLL_S = 0.02
 INGRESS = "ingress"
@@ -60,19 +58,15 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
     for name, network in scenario.networks.items():
         everywhere = testbed.node_names() if network.driver != "overlay" else testbed.node_names()[:1]
         if network.ingress:  # there is always one
-            outcome = await docker.remove_network(testbed.node_names()[0], INGRESS)
-            if not ok(outcome) and outcome.code != 404:
-                raise StepFailed(
-                    f"the network {INGRESS} must be replaced, but is in use: {error_message(outcome)}",
-                    FailureFacts("ingress in use"),
-                )
+            await _remove_ingress(testbed.node_names()[0], docker)
         for node in network.on or everywhere:
-            outcome = await docker.create_network(node, name, network)
-            if not ok(outcome):
+            try:
+                await docker.create_network(node, name, network)
+            except EngineApiError as error:
                 raise StepFailed(
-                    f"network {name} cannot be created on {node}: {error_message(outcome)}",
-                    request_failure(outcome, INVALID_NETWORK).during(f"network {name}"),
-                )
+                    f"network {name} cannot be created on {node}: {error}",
+                    request_failure(error, INVALID_NETWORK).during(f"network {name}"),
+                ) from None
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
     if not shared:
@@ -88,29 +82,45 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
             await testbed.sleep_until(testbed.now() + POLL_S)
 
 
+async def _remove_ingress(manager: str, docker: DockerClient) -> None:
+    try:
+        await docker.remove_network(manager, INGRESS)
+    except EngineApiError as error:
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise StepFailed(
+                f"the network {INGRESS} must be replaced, but is in use: {error}",
+                FailureFacts("ingress in use"),
+            ) from None
+
+
 async def _run_containers(scenario: Scenario, docker: DockerClient) -> None:
+    async def run(name: str, container: ScenarioContainer) -> StepFailed | None:
+        try:
+            await docker.run_container(name, container)
+        except EngineApiError as error:
+            return StepFailed(
+                f"container {name} cannot be run on {container.on}: {error}",
+                request_failure(error).during(f"container {name}"),
+            )
+        return None
+
     for batch in _concurrent_start_batches(scenario.containers):
-        outcomes = await asyncio.gather(
-            *(docker.run_container(name, container) for name, container in batch.items())
-        )
-        for (name, container), outcome in zip(batch.items(), outcomes, strict=True):
-            if not ok(outcome):
-                raise StepFailed(
-                    f"container {name} cannot be run on {container.on}: {error_message(outcome)}",
-                    request_failure(outcome).during(f"container {name}"),
-                )
+        # The whole batch ends first, so that the failure is the first in the file, and not the fastest.
+        for failure in await asyncio.gather(*(run(name, container) for name, container in batch.items())):
+            if failure is not None:
+                raise failure
 
 
 async def _create_services(scenario: Scenario, testbed: Testbed) -> None:
     """Create all services, and wait until their tasks run. Raises StepFailed."""
     swarm = SwarmClient(testbed, testbed.node_names())
     for name, service in scenario.services.items():
-        outcome = await swarm.create_service(name, service)
-        if not ok(outcome):
+        try:
+            await swarm.create_service(name, service)
+        except EngineApiError as error:
             raise StepFailed(
-                f"service {name} cannot be created: {error_message(outcome)}",
-                request_failure(outcome).during(f"service {name}"),
-            )
+                f"service {name} cannot be created: {error}", request_failure(error).during(f"service {name}")
+            ) from None
     deadline = timeouts.Deadline(what="the services")
     for name in scenario.services:
         while True:

@@ -1,26 +1,26 @@
 """Creates and changes the services and nodes of a swarm through the Engine API of its managers."""
 
-import json
-from base64 import b64encode
 from collections.abc import Callable, Collection
+from functools import partial
+from http import HTTPStatus
 from typing import Any
-from urllib.parse import quote
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.api.swarm import Version, VersionedSpec
 from shoal.docker.deployment.service_body import apply_update_to_service_spec, service_create_request_body
 from shoal.docker.deployment.service_state import ServiceState, service_state
-from shoal.docker.deployment.tracker import ok
 from shoal.scenario.schema import swarm_steps as steps
 from shoal.scenario.schema.services import ScenarioService
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import FailureFacts
-from shoal.testbed.interface import Outcome, StepFailed, Testbed
+from shoal.testbed.interface import StepFailed, Testbed
 
 ANSWER_S = 2.0
 """The timeout of the request that tests whether a node is a manager."""
 OUTDATED = "update out of sequence"
 """SwarmKit's error for a version conflict: the service or node changed between read and write."""
 TRIES = 10
-NOT_FOUND, EXISTS = 404, 409
 
 
 class SwarmClient:
@@ -33,77 +33,81 @@ class SwarmClient:
         self._testbed = testbed
         self._living = living
 
-    async def execute_step(self, step: steps.SwarmStep) -> Outcome:
-        """Execute a step that creates, changes or removes a swarm service or node, through a manager."""
+    async def execute_step(self, step: steps.SwarmStep) -> None:
+        """Execute a step that creates, changes or removes a service or node. Raises EngineApiError."""
         manager = step.on or await self._find_manager()
         match step:
             case steps.CreateServiceStep():
-                return await self.create_service(step.name, step.service, manager)
+                await self.create_service(step.name, step.service, manager)
             case steps.UpdateServiceStep():
-                return await self._modify_spec(
-                    manager,
-                    f"/services/{quote(step.service)}",
-                    lambda spec: apply_update_to_service_spec(spec, step),
+                await self._modify_service(
+                    manager, step.service, lambda spec: apply_update_to_service_spec(spec, step)
                 )
             case steps.ScaleStep():
-                return await self._modify_spec(
-                    manager,
-                    f"/services/{quote(step.service)}",
-                    lambda spec: _set_replica_count(spec, step.replicas),
+                await self._modify_service(
+                    manager, step.service, lambda spec: _set_replica_count(spec, step.replicas)
                 )
             case steps.RollbackStep():
-                path = f"/services/{quote(step.service)}"
-                return await self._modify_spec(manager, path, lambda spec: None, "&rollback=previous")
+                await self._modify_service(manager, step.service, lambda _: None, rolls_back=True)
             case steps.RemoveServiceStep():
-                return await self._testbed.request(manager, "DELETE", f"/services/{quote(step.service)}")
+                await api.send(self._testbed, manager, api.services.remove(step.service))
             case steps.UpdateNodeStep():
-                return await self._modify_spec(
-                    manager, f"/nodes/{quote(step.node)}", lambda spec: _apply_update_to_node_spec(spec, step)
+                await self._modify_spec(
+                    manager,
+                    api.swarm.read_node_spec(step.node),
+                    lambda spec: _apply_update_to_node_spec(spec, step),
+                    partial(api.swarm.update_node, step.node),
                 )
             case steps.RemoveNodeStep():
-                force = "?force=1" if step.force else ""
-                return await self._testbed.request(manager, "DELETE", f"/nodes/{quote(step.node)}{force}")
-        raise AssertionError(f"{type(step).__name__} is no command")
+                await api.send(self._testbed, manager, api.swarm.remove_node(step.node, force=step.force))
+            case _:
+                raise AssertionError(f"{type(step).__name__} is no command")
 
-    async def create_service(self, name: str, spec: ScenarioService, manager: str = "") -> Outcome:
-        """Create a service as `docker service create -d` does, after creating any of its missing secrets."""
+    async def create_service(self, name: str, spec: ScenarioService, manager: str = "") -> None:
+        """Create a service and its missing secrets, as `docker service create -d`. Raises EngineApiError."""
         manager = manager or await self._find_manager()
         secrets = {}
         for secret, text in spec.secrets.items():
-            body = {"Name": secret, "Data": b64encode(text.encode()).decode()}
-            outcome = await self._testbed.request(manager, "POST", "/secrets/create", body)
-            if outcome.code == EXISTS:
-                outcome = await self._testbed.request(manager, "GET", f"/secrets/{quote(secret)}")
-            if not ok(outcome):
-                return outcome
-            secrets[secret] = json.loads(outcome.text)["ID"]
+            try:
+                stored = await api.send(
+                    self._testbed, manager, api.swarm.create_secret(secret, text.encode())
+                )
+            except EngineApiError as error:
+                if error.status != HTTPStatus.CONFLICT:
+                    raise
+                stored = await api.send(self._testbed, manager, api.swarm.inspect_secret(secret))
+            secrets[secret] = stored.id
         body = service_create_request_body(name, spec, secrets)
-        return await self._testbed.request(manager, "POST", "/services/create", body)
+        await api.send(self._testbed, manager, api.services.create(body))
 
     async def read_service_state(self, service: str) -> ServiceState:
         """Return the state of a service. Raises StepFailed if it cannot be read."""
         manager = await self._find_manager()
         of_service = {"service": {service: True}}
-        paths = (
-            f"/services?status=1&filters={_encode_filters(name={service: True})}",
-            f"/tasks?filters={_encode_filters(**of_service)}",
-            f"/tasks?filters={_encode_filters(**of_service, **{'_up-to-date': {'true': True}})}",
-            "/nodes",
+        services = await self._try_read(
+            manager, api.services.ls(status=True, filters={"name": {service: True}})
         )
-        answers = [await self._read(manager, path) for path in paths]
-        if not all(ok(answer) for answer in answers):
+        tasks = await self._try_read(manager, api.services.tasks(of_service))
+        up_to_date = await self._try_read(
+            manager, api.services.tasks(of_service | {"_up-to-date": {"true": True}})
+        )
+        nodes = await self._try_read(manager, api.swarm.nodes())
+        if services is None or tasks is None or up_to_date is None or nodes is None:
             raise StepFailed(
                 f"there is no service {service}, or {manager} does not answer",
                 FailureFacts("service not readable"),
             )
-        services, tasks, up_to_date, nodes = (json.loads(answer.text) for answer in answers)
         for listed in services:
-            if listed["Spec"]["Name"] == service:
+            if listed.spec.name == service:
                 return service_state(listed, tasks, up_to_date, nodes)
-        if (current := await self._read(manager, f"/services/{quote(service)}")).code != NOT_FOUND:
-            reason = "has not heard of it yet" if ok(current) else "cannot reach the store"
-            raise StepFailed(f"service {service}: {manager} {reason}", FailureFacts("service not readable"))
-        raise StepFailed(f"there is no service {service}", FailureFacts("no service"))
+        reason = "has not heard of it yet"
+        try:
+            await self._read(manager, api.services.inspect(service))
+        except EngineApiError as error:
+            if error.status == HTTPStatus.NOT_FOUND:
+                raise StepFailed(f"there is no service {service}", FailureFacts("no service")) from None
+            reason = "cannot reach the store"
+        raise StepFailed(f"service {service}: {manager} {reason}", FailureFacts("service not readable"))
 
     async def require_converged(self, service: str) -> None:
         """Raise StepFailed unless all wanted tasks of a service run, and no others."""
@@ -111,41 +115,56 @@ class SwarmClient:
         if not state.is_converged:
             raise StepFailed(str(state), FailureFacts("not converged"))
 
-    async def _read(self, node: str, path: str) -> Outcome:
+    async def _read[Result](self, node: str, call: api.Call[Result]) -> Result:
         """Read from a manager's own view, which needs no store. Only if that finds nothing, ask again."""
-        outcome = await self._testbed.request(node, "GET", f"{path}{'&' if '?' in path else '?'}stale=1")
-        return await self._testbed.request(node, "GET", path) if outcome.code == NOT_FOUND else outcome
+        try:
+            return await api.send(self._testbed, node, call.stale())
+        except EngineApiError as error:
+            if error.status != HTTPStatus.NOT_FOUND:
+                raise
+        return await api.send(self._testbed, node, call)
+
+    async def _try_read[Result](self, node: str, call: api.Call[Result]) -> Result | None:
+        try:
+            return await self._read(node, call)
+        except EngineApiError:
+            return None
 
     async def _find_manager(self) -> str:
         """Return the name of a swarm manager that responds. If none does, fall back to the first node."""
         for node in self._living:
             try:
                 async with timeouts.timeout(ANSWER_S):
-                    if ok(await self._read(node, "/swarm")):
+                    if await self._try_read(node, api.swarm.inspect()):
                         return node
             except TimeoutError:
                 continue
         return self._testbed.node_names()[0]
 
+    async def _modify_service(
+        self, manager: str, name: str, change: Callable[[dict[str, Any]], None], *, rolls_back: bool = False
+    ) -> None:
+        write = partial(api.services.update, name, rolls_back=rolls_back)
+        await self._modify_spec(manager, api.services.read_spec(name), change, write)
+
     async def _modify_spec(
-        self, manager: str, path: str, change: Callable[[dict[str, Any]], None], option: str = ""
-    ) -> Outcome:
+        self,
+        manager: str,
+        read: api.Call[VersionedSpec],
+        change: Callable[[dict[str, Any]], None],
+        write: Callable[[dict[str, Any], Version], api.Call[None]],
+    ) -> None:
         """Read, modify and write the spec of a service or node. Retry on a version conflict."""
-        for _ in range(TRIES):
-            outcome = await self._read(manager, path)
-            if not ok(outcome):
-                return outcome
-            current = json.loads(outcome.text)
-            change(current["Spec"])
-            version = f"?version={current['Version']['Index']}{option}"
-            outcome = await self._testbed.request(manager, "POST", f"{path}/update{version}", current["Spec"])
-            if OUTDATED not in outcome.text:
-                break
-        return outcome
-
-
-def _encode_filters(**filters: dict[str, bool]) -> str:
-    return quote(json.dumps(filters))
+        for attempt in range(1, TRIES + 1):
+            current = await self._read(manager, read)
+            change(current.spec)
+            try:
+                await api.send(self._testbed, manager, write(current.spec, current.version))
+            except EngineApiError as error:
+                if OUTDATED not in str(error) or attempt == TRIES:
+                    raise
+            else:
+                return
 
 
 def _set_replica_count(spec: dict[str, Any], replicas: int) -> None:

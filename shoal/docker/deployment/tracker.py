@@ -1,25 +1,29 @@
 """Manages a scenario's networks and containers through the Engine API, on a live or simulated cluster."""
 
-import json
+from http import HTTPStatus
 from typing import Any, Literal
-from urllib.parse import quote
 
-from shoal.docker.deployment.commands import ContainerCommandRunner, TrackedContainer, last_line
+from shoal.docker import api
+from shoal.docker.api.containers import Container
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.commands import ContainerCommandRunner, TrackedContainer
 from shoal.docker.deployment.container_body import container_create_request_body
+from shoal.docker.deployment.failures import ImageUnavailable
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.node.model.ids import ALIAS_LABEL
 from shoal.node.model.reference import parse_image_reference
 from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
-from shoal.testbed.failure_facts import FailureFacts
-from shoal.testbed.interface import Outcome, Testbed
+from shoal.testbed.interface import Testbed
 
 Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
 """A lifecycle operation on a container. "crash" is a restart without a grace period."""
-PATHS = {"crash": "restart?t=0"}
 
 
 class DockerClient(ContainerCommandRunner):
-    """Sends the requests of the docker CLI, and tracks where each container is and whether it should run."""
+    """Sends the requests of the docker CLI, and tracks where each container is and whether it should run.
+
+    A method that sends a call raises EngineApiError, unless it says what it returns instead.
+    """
 
     def __init__(self, testbed: Testbed) -> None:
         super().__init__(testbed)
@@ -41,18 +45,18 @@ class DockerClient(ContainerCommandRunner):
         """
         self.knows_all = False
         for node in self._testbed.node_names():
-            listed = await self._testbed.request(node, "GET", "/containers/json?all=1")
-            if listed.code != 200:
+            listed = await api.try_send(self._testbed, node, api.containers.ps(ended=True))
+            if listed is None:
                 del self.living[node]
                 continue
-            for container in json.loads(listed.text):
-                name, runs = min(container["Names"], key=len).lstrip("/"), container["State"] == "running"
+            for container in listed:
+                name, runs = container.name, container.state == "running"
                 if name not in self.containers or (runs and not self.containers[name].expected):
                     self.containers[name] = TrackedContainer(node, ScenarioContainer(on=node), expected=runs)
 
     # -- networks ---------------------------------------------------------------------------------
 
-    async def create_network(self, node: str, name: str, spec: ScenarioNetwork) -> Outcome:
+    async def create_network(self, node: str, name: str, spec: ScenarioNetwork) -> None:
         """Create a network on a node, as `docker network create` does."""
         blocks = [
             {"Subnet": spec.subnet, "IPRange": spec.range, "Gateway": spec.gateway},
@@ -75,7 +79,7 @@ class DockerClient(ContainerCommandRunner):
             body["EnableIPv4"] = False
         if spec.enable_ipv6 or any(blocks[1].values()):
             body["EnableIPv6"] = True
-        return await self._testbed.request(node, "POST", "/networks/create", body)
+        await api.send(self._testbed, node, api.networks.create(body))
 
     async def is_network_visible_on_node(self, node: str, name: str) -> bool:
         """Return whether the network ``name`` can be inspected through the Engine API of a node.
@@ -83,104 +87,104 @@ class DockerClient(ContainerCommandRunner):
         A failed lookup is retried with `scope=swarm`, because a worker node otherwise hides the overlay
         networks that it does not use.
         """
-        for query in ("?stale=1", "?scope=swarm&stale=1"):
-            if (await self._testbed.request(node, "GET", f"/networks/{quote(name)}{query}")).code == 200:
+        for scope in ("", "swarm"):
+            if await api.try_send(self._testbed, node, api.networks.inspect(name, scope=scope).stale()):
                 return True
         return False
 
-    async def remove_network(self, node: str, name: str) -> Outcome:
+    async def remove_network(self, node: str, name: str) -> None:
         """Remove a network, as `docker network rm` does."""
-        return await self._testbed.request(node, "DELETE", f"/networks/{quote(name)}")
+        await api.send(self._testbed, node, api.networks.remove(name))
 
     # -- containers -------------------------------------------------------------------------------
 
-    async def run_container(self, name: str, spec: ScenarioContainer) -> Outcome:
+    async def run_container(self, name: str, spec: ScenarioContainer) -> None:
         """Create and start a container, as `docker run -d` does. Pull the image if it is missing."""
-        create = (
-            spec.on,
-            "POST",
-            f"/containers/create?name={quote(name)}",
-            container_create_request_body(spec, watches_volumes=self.watches_volumes),
-        )
-        outcome = await self._testbed.request(*create)
-        if outcome.code == 404 and error_message(outcome).startswith("No such image"):
-            image = quote(str(parse_image_reference(spec.image)))
-            outcome = await self._testbed.request(spec.on, "POST", f"/images/create?fromImage={image}")
-            if ok(outcome):
-                error = json.loads(outcome.text.splitlines()[-1]).get("error")
-                outcome = Outcome(-1, error) if error else await self._testbed.request(*create)
-            elif outcome.code in (403, 404):
-                return Outcome(outcome.code, outcome.text, facts=FailureFacts("no image", is_certain=True))
-        if outcome.code == 201:
-            outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
-        if ok(outcome):
-            self.containers[name] = TrackedContainer(spec.on, spec, list(spec.joined_networks))
-        return outcome
+        body = container_create_request_body(spec, watches_volumes=self.watches_volumes)
+        create = api.containers.create(body, name)
+        try:
+            await api.send(self._testbed, spec.on, create)
+        except EngineApiError as error:
+            if error.status != HTTPStatus.NOT_FOUND or not str(error).startswith("No such image"):
+                raise
+            await self._pull_image(spec.on, spec.image)
+            await api.send(self._testbed, spec.on, create)
+        await api.send(self._testbed, spec.on, api.containers.start(name))
+        self.containers[name] = TrackedContainer(spec.on, spec, list(spec.joined_networks))
 
-    async def change_state(self, name: str, verb: Verb) -> Outcome:
+    async def _pull_image(self, node: str, image: str) -> None:
+        try:
+            await api.send(self._testbed, node, api.images.pull(str(parse_image_reference(image))))
+        except EngineApiError as error:
+            if error.status in (HTTPStatus.FORBIDDEN, HTTPStatus.NOT_FOUND):
+                raise ImageUnavailable(str(error), error.status) from None
+            raise
+
+    async def change_state(self, name: str, verb: Verb) -> None:
         """Send a request such as start, stop or kill for a container, and track whether it should now run."""
         placed = self.containers[name]
         was_expected = placed.expected
         if verb != "unpause":
             placed.expected = verb not in ("kill", "stop")
-        path = await self._stop_path(name) if verb == "stop" else PATHS.get(verb, verb)
-        outcome = await self.send_container_request(name, "POST", f"/{path}")
-        if not is_success_or_unchanged(outcome) and verb not in ("stop", "unpause"):
-            placed.expected = was_expected
-        return outcome
+        grace_s = None
+        # The call names a container's own grace period, so that the transport waits long enough.
+        if verb == "stop" and (shown := await self.try_inspect(name)):
+            grace_s = shown.config.stop_timeout
+        try:
+            await self.send_to_host_of(name, lifecycle_call(name, verb, grace_s))
+        except EngineApiError:
+            if verb not in ("stop", "unpause"):
+                placed.expected = was_expected
+            raise
 
-    async def _stop_path(self, name: str) -> str:
-        """Return the path of `docker stop`. It names a container's own grace period, for the timeout."""
-        inspected = await self.send_container_request(name, "GET", "/json")
-        grace_s = json.loads(inspected.text)["Config"].get("StopTimeout") if ok(inspected) else None
-        return "stop" if grace_s is None else f"stop?t={grace_s}"
-
-    async def recreate_container(self, name: str) -> Outcome:
+    async def recreate_container(self, name: str) -> None:
         """Remove a container and run a new one from the same spec, so that its files are lost."""
         placed = self.containers[name]
-        outcome = await self.remove_container(name)
-        if ok(outcome):
-            outcome = await self.run_container(name, placed.spec)
-        self.containers[name] = placed
-        placed.expected |= ok(outcome)
-        return outcome
+        try:
+            await self.remove_container(name)
+            await self.run_container(name, placed.spec)
+        except EngineApiError:
+            self.containers[name] = placed
+            raise
+        self.containers[name], placed.expected = placed, True
 
-    async def remove_container(self, name: str) -> Outcome:
+    async def remove_container(self, name: str) -> None:
         """Remove a container, as `docker rm -f` does, and delete the volumes of its data folders."""
         placed = self.containers.pop(name)
-        query = "force=1&v=1" if placed.spec.data else "force=1"
-        return await self._testbed.request(placed.node, "DELETE", f"/containers/{quote(name)}?{query}")
+        removal = api.containers.remove(name, force=True, volumes=bool(placed.spec.data))
+        await api.send(self._testbed, placed.node, removal)
 
     async def connect_or_disconnect_network(
         self, name: str, network: str, verb: Literal["connect", "disconnect"]
-    ) -> Outcome:
+    ) -> None:
         """Connect a container to a network, or disconnect it."""
-        path = f"/networks/{quote(network)}/{verb}"
         placed = self.containers[name]
-        outcome = await self._testbed.request(placed.node, "POST", path, {"Container": name})
-        if verb == "connect" and ok(outcome) and network not in placed.networks:
+        await api.send(self._testbed, placed.node, api.networks.change_connection(network, verb, name))
+        if verb == "connect" and network not in placed.networks:
             placed.networks.append(network)
-        return outcome
 
     async def container_addresses(self, name: str) -> tuple[str, ...]:
         """Return a container's addresses, IPv4 first; none if it is unknown or its node does not answer."""
-        if name not in self.containers:
+        if name not in self.containers or (shown := await self.try_inspect(name)) is None:
             return ()
-        outcome = await self.send_container_request(name, "GET", "/json")
-        if outcome.code != 200:
-            return ()
-        networks = json.loads(outcome.text)["NetworkSettings"]["Networks"]
-        return tuple(
-            endpoint[key]
-            for key in ("IPAddress", "GlobalIPv6Address")
-            for endpoint in networks.values()
-            if endpoint[key]
-        )
+        endpoints = shown.network_settings.networks.values()
+        addresses = [*(each.address for each in endpoints), *(each.address6 for each in endpoints)]
+        return tuple(filter(None, addresses))
 
-    async def send_container_request(self, name: str, method: str, rest: str) -> Outcome:
-        """Send an Engine API request for `/containers/{name}{rest}` to the node that has the container."""
-        node = self.containers[name].node
-        return await self._testbed.request(node, method, f"/containers/{quote(name)}{rest}")
+    async def inspect(self, name: str) -> Container:
+        """Return a container as `docker inspect` shows it."""
+        return await self.send_to_host_of(name, api.containers.inspect(name))
+
+    async def try_inspect(self, name: str) -> Container | None:
+        """Return a container as `docker inspect` shows it; None if it is gone, or its node is silent."""
+        try:
+            return await self.inspect(name)
+        except EngineApiError:
+            return None
+
+    async def send_to_host_of[Result](self, name: str, call: api.Call[Result]) -> Result:
+        """Send a call to the node that has a container, and return its result."""
+        return await api.send(self._testbed, self.containers[name].node, call)
 
     def on_node_down(self, node: str) -> None:
         """Record that a node went down, and stop expecting its containers to be running.
@@ -195,25 +199,12 @@ class DockerClient(ContainerCommandRunner):
 
 async def is_restarting(docker: DockerClient, name: str) -> bool:
     """Return whether a container has exited and is waiting to be restarted by its restart policy."""
-    answer = await docker.send_container_request(name, "GET", "/json")
-    return ok(answer) and bool(json.loads(answer.text)["State"]["Restarting"])
+    shown = await docker.try_inspect(name)
+    return shown is not None and shown.state.restarting
 
 
-def ok(outcome: Outcome) -> bool:
-    """Return whether a request succeeded."""
-    return 200 <= outcome.code < 300
-
-
-def is_success_or_unchanged(outcome: Outcome) -> bool:
-    """Return whether an Engine API request succeeded, or was answered with 304 Not Modified."""
-    return ok(outcome) or outcome.code == 304
-
-
-def error_message(outcome: Outcome) -> str:
-    """Return the error message of a failed request."""
-    if outcome.code < 0:
-        return outcome.text
-    try:
-        return str(json.loads(outcome.text)["message"])
-    except ValueError, KeyError, TypeError:
-        return f"HTTP {outcome.code}: {last_line(outcome.text)}"
+def lifecycle_call(name: str, verb: Verb, grace_s: int | None = None) -> api.Call[None]:
+    """Return the call that applies a lifecycle operation to a container."""
+    if verb == "crash":
+        return api.containers.change_state(name, "restart", grace_s=0)
+    return api.containers.change_state(name, verb, grace_s)

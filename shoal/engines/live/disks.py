@@ -1,9 +1,8 @@
 """Injects faults into the data folders of a live cluster, and finds out what a power failure did to them."""
 
 import asyncio
-import json
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
@@ -11,6 +10,8 @@ from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.disks import HostDisks
 from shoal.cluster.hosts.host import Host
 from shoal.cluster.record import ClusterError
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.data_folders import LiveDataFolderFaultInjector
 from shoal.judge.verdict import Verdict
 from shoal.node.disk_faults.ext4 import DiskModel
@@ -21,7 +22,7 @@ from shoal.node.model.mount import DATA_LABEL, VOLUMES_LABEL
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.system.machine import timeouts
-from shoal.testbed.interface import Outcome, PowerFailureDataLoss, Unsupported
+from shoal.testbed.interface import PowerFailureDataLoss, Unsupported
 
 ASK_S = 5.0
 """How long a node may take to list its containers. Without an answer, the last list counts."""
@@ -51,13 +52,10 @@ class _InjectedFault:
 
 
 class LiveDiskFaultInjector:
-    """Injects faults into the data folders of ``hosts``.
+    """Injects faults into the data folders of ``hosts``."""
 
-    ``get(node, path)`` sends a GET request to a node's Engine API.
-    """
-
-    def __init__(self, hosts: Mapping[str, Host], get: Callable[[str, str], Awaitable[Outcome]]) -> None:
-        self._hosts, self._get = hosts, get
+    def __init__(self, hosts: Mapping[str, Host], transport: api.Transport) -> None:
+        self._hosts, self._transport = hosts, transport
         self._containers: dict[str, dict[str, LiveDataFolderFaultInjector]] = {node: {} for node in hosts}
         self._faults: dict[_InjectedFault, str] = {}
         """Maps each injected fault to the id of its step."""
@@ -181,27 +179,21 @@ class LiveDiskFaultInjector:
         if node in self._away or not (watched := self._hosts[node].disks.watched_volumes()):
             return
         containers = {}
-        if (answer := await self._api_get_with_timeout(node, "/containers/json?all=1")) is None:
+        try:
+            async with timeouts.timeout(ASK_S):
+                listed = await api.send(self._transport, node, api.containers.ps(ended=True))
+        except TimeoutError, EngineApiError:
             return
-        for container in json.loads(answer):
-            labels = container["Labels"] or {}
-            mounts = {mount["Destination"]: mount.get("Name") for mount in container["Mounts"]}
-            volumes = {path: name for path, name in mounts.items() if name in watched}
+        for container in listed:
+            name, labels = container.name, container.labels
+            mounts = {mount.destination: mount.name for mount in container.mounts}
+            volumes = {path: volume for path, volume in mounts.items() if volume in watched}
             if volumes and (DATA_LABEL in labels or VOLUMES_LABEL in labels):
-                name = container["Names"][0].lstrip("/")
                 containers[name] = LiveDataFolderFaultInjector(
                     name,
                     self._hosts[node].disks,
                     volumes,
                     data_folders=tuple(filter(None, labels.get(DATA_LABEL, "").split(":"))),
-                    is_running=container["State"] not in ("created", "exited"),
+                    is_running=container.state not in ("created", "exited"),
                 )
         self._containers[node] = containers
-
-    async def _api_get_with_timeout(self, node: str, path: str) -> str | None:
-        try:
-            async with timeouts.timeout(ASK_S):
-                outcome = await self._get(node, path)
-        except TimeoutError:
-            return None
-        return outcome.text if outcome.code == 200 else None

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 
 from shoal.cluster.connections import connect_node
 from shoal.cluster.hosts.host import Host
-from shoal.docker.api.client import TIMED_OUT, EngineApiError
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.api.recognition import grace_of_stop_s
 from shoal.engines.live.user_changes import POLL_S
 from shoal.node.chaos.table import FaultCount
 from shoal.node.edge.grpc.client import NodeClient
@@ -14,8 +15,6 @@ from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.gaps import Gap, GapLog
 from shoal.system.machine import timeouts
-from shoal.testbed.engine_api import CommandNotStarted
-from shoal.testbed.interface import Outcome
 
 
 def connect(host: Host) -> NodeClient:
@@ -53,9 +52,16 @@ async def read_fault_counts(client: NodeClient | None) -> Sequence[FaultCount]:
         return ()
 
 
-def outcome_of_error(error: EngineApiError, host: Host, gaps: GapLog) -> Outcome:
-    """Return the outcome of a failed Engine API call. If a running host was too slow, record a gap."""
-    is_late = error.status == TIMED_OUT and host.is_up()
-    if is_late:
+def timeout_of_request(path: str) -> float | None:
+    """Return the timeout in seconds of a stop with a long grace period; None for any other request."""
+    grace_s = grace_of_stop_s(path)
+    if grace_s is None or grace_s < timeouts.HANG_S / 2:
+        return None
+    return grace_s + timeouts.HANG_S * timeouts.timeout_scale_factor()
+
+
+def record_lateness(error: EngineApiError, host: Host, gaps: GapLog) -> None:
+    """Record a gap if a running host was too slow for a call. The error of any other host is not late."""
+    error.is_late = error.is_late and host.is_up()
+    if error.is_late:
         gaps.record(Gap("trouble", f"{host.config.name} has not answered in time", timeouts.REMEDY))
-    return Outcome(-1, str(error), is_unsent=isinstance(error, CommandNotStarted), is_late=is_late)

@@ -17,8 +17,9 @@ from shoal.cluster.connections import connect_store
 from shoal.cluster.hosts.host import freeze_together, open_hosts
 from shoal.cluster.live import idle_nodes
 from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
-from shoal.docker.api import attached, tunnels
-from shoal.docker.api.client import EngineApiError, EngineClient, timeout_of_stop
+from shoal.docker.api import attached, execs, tunnels
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import COMMAND_S
 from shoal.engines.live import node_clients, store_members
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
@@ -43,13 +44,13 @@ from shoal.node.model.output_events import Named
 from shoal.scenario.schema import model
 from shoal.system.machine import timeouts
 from shoal.testbed.channel import ExecStreams
-from shoal.testbed.engine_api import interactive_exec_request, parse_exec_id
 from shoal.testbed.interface import (
     DataFolderFaultInjector,
     Outcome,
     PowerFailureDataLoss,
     TestbedObserver,
 )
+from shoal.testbed.response import Response
 from shoal.testbed.snapshot import SwarmSnapshot
 from shoal.testbed.transcript import ContainerOutput
 
@@ -97,9 +98,7 @@ class LiveTestbed:
         self.is_node_idle = idle_nodes.IdleNodeCheck(cluster)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.hosts, is_timed=times_output)
-        self._disks = LiveDiskFaultInjector(
-            self.hosts, lambda node, path: self._send_api_request(node, "GET", path, None)
-        )
+        self._disks = LiveDiskFaultInjector(self.hosts, self)
         self._start = time.monotonic()
         self._store = connect_store(cluster) if cluster.etcd_endpoints else None
         self._state = ClusterStateReader(self._store, self.configs)
@@ -297,14 +296,12 @@ class LiveTestbed:
 
     # -- what a user does -------------------------------------------------------------------------
 
-    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
         return await self._changes.send_request(node, method, path, body)
 
-    async def _send_api_request(self, node: str, method: str, path: str, body: object) -> Outcome:
-        def ask() -> Outcome:
-            status, data = self._engines[node].request(method, path, body, timeout_s=timeout_of_stop(path))
-            return Outcome(status, data.decode(errors="replace"))
-
+    async def _send_api_request(self, node: str, method: str, path: str, body: object) -> Response:
+        timeout_s = node_clients.timeout_of_request(path)
+        ask = partial(self._engines[node].request, method, path, body, timeout_s=timeout_s)
         return await self._call_engine_api_in_thread(node, ask)
 
     async def exec_in_container(
@@ -317,13 +314,16 @@ class LiveTestbed:
         environment: tuple[str, ...] = (),
     ) -> Outcome:
         ask = partial(self._engines[node].exec_and_capture, container, command, timeout_s, received)
-        return await self._call_engine_api_in_thread(node, partial(ask, environment))
+        try:
+            return await self._call_engine_api_in_thread(node, partial(ask, environment))
+        except EngineApiError as error:
+            return execs.outcome_of_error(error)
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
-        created = await self._send_api_request(node, *interactive_exec_request(container, command))
-        return await attached.start_exec(self.configs[node].socket_path, parse_exec_id(created, container))
+        identity = await execs.create_interactive(partial(self._send_api_request, node), container, command)
+        return await attached.start_exec(self.configs[node].socket_path, identity)
 
     async def open_requests(self, node: str, container: str) -> ExecStreams:
         return await attached.open_requests(self.configs[node].socket_path, container)
@@ -345,16 +345,14 @@ class LiveTestbed:
             self._start, is_own, others=others, project=self.project, with_lines=with_lines
         )
 
-    async def _call_engine_api_in_thread(self, node: str, ask: Callable[[], Outcome]) -> Outcome:
-        """Run the blocking Engine API call ``ask`` in a thread, and return its Outcome.
-
-        If the call raises EngineApiError, return an Outcome with the code -1 and the error's message.
-        """
+    async def _call_engine_api_in_thread[Result](self, node: str, ask: Callable[[], Result]) -> Result:
+        """Run the blocking Engine API call ``ask`` in a thread. Raises EngineApiError."""
         in_step = partial(call_with_folders_in_step, self.sync_barrier, ask)
         try:
             return await asyncio.get_running_loop().run_in_executor(self._threads, in_step)
         except EngineApiError as error:
-            return node_clients.outcome_of_error(error, self.hosts[node], self.crash_logs.gaps)
+            node_clients.record_lateness(error, self.hosts[node], self.crash_logs.gaps)
+            raise
 
     # -- observing --------------------------------------------------------------------------------
 

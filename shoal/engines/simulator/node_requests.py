@@ -9,14 +9,17 @@ from typing import Any
 
 import msgspec
 
+from shoal.docker import api
+from shoal.docker.api.errors import CommandNotStarted, EngineApiError
 from shoal.engines.simulator.task_owner import NO_NODE
 from shoal.engines.simulator.world import World
 from shoal.node.api.frames import demultiplex_text
-from shoal.node.api.http import HijackResponse, Request, Response
+from shoal.node.api.http import HijackResponse, Request
+from shoal.node.api.http import Response as WholeResponse
 from shoal.node.errors import NodeError
-from shoal.testbed import engine_api
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.interface import Outcome
+from shoal.testbed.response import Response
 
 TIMEOUT_S = 60.0
 """The default timeout of a request."""
@@ -30,14 +33,13 @@ class SimulatedDockerClient:
         self._world = world
         self._waiting: dict[str, dict[asyncio.Task[Any], None]] = {}
 
-    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
-        async def send_request() -> Outcome:
-            status, data = await self._send_api_request(node, method, path, body, reads_streams=False)
-            return Outcome(
-                status, demultiplex_text(data) if status == HIJACKED else data.decode(errors="replace")
-            )
-
-        return await self._run_on_node(node, send_request())
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
+        """Return a node's response. Raises EngineApiError if none comes."""
+        sending = self._send_api_request(node, method, path, body, reads_streams=False)
+        response = await self._run_on_node(node, sending)
+        if response.status == HIJACKED:
+            return Response(HIJACKED, demultiplex_text(response.body).encode())
+        return response
 
     async def exec_in_container(
         self,
@@ -49,22 +51,23 @@ class SimulatedDockerClient:
         environment: tuple[str, ...] = (),
     ) -> Outcome:
         send = partial(self._send_api_request, node, received=received)
-        executing = engine_api.execute(send, container, command, environment)
-        return await self._run_on_node(node, executing, timeout_s)
+        executing = api.execs.execute(send, container, command, environment)
+        try:
+            return await self._run_on_node(node, executing, timeout_s)
+        except EngineApiError as error:
+            return api.execs.outcome_of_error(error)
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
         """Start a command as `docker exec -i` does. Raises EngineApiError."""
-        identity = engine_api.parse_exec_id(
-            await self.request(node, *engine_api.interactive_exec_request(container, command)), container
-        )
+        identity = await api.execs.create_interactive(partial(self.request, node), container, command)
         if (agent := self._world.hosts[node].agent) is None:
-            raise engine_api.CommandNotStarted(f"{node} went down")
+            raise CommandNotStarted(f"{node} went down")
 
         async def run_exec_session() -> None:
             request = Request.from_request_target(
-                "POST", f"/exec/{identity}/start?systemerr=1", {"content-type": "application/json"}, b"{}"
+                "POST", api.execs.start(identity).path, {"content-type": "application/json"}, b"{}"
             )
             if isinstance(answer := await agent.app.handle_request(request), HijackResponse):
                 with closing(answer), suppress(NodeError):  # the program has closed its stdin
@@ -89,8 +92,12 @@ class SimulatedDockerClient:
 
         They are returned as the result of a command, whose exit code is 0 on success.
         """
-        send = partial(self._send_api_request, node)
-        return await self._run_on_node(node, engine_api.logs(send, container, timestamps=1, tail=lines))
+        call = api.containers.logs(container, timestamps=True, tail=lines)
+        sending = self._send_api_request(node, call.method, call.path, None)
+        try:
+            return Outcome(0, call.result_of(await self._run_on_node(node, sending)))
+        except EngineApiError as error:
+            return api.execs.outcome_of_error(error)
 
     async def _send_api_request(
         self,
@@ -101,33 +108,33 @@ class SimulatedDockerClient:
         *,
         reads_streams: bool = True,
         received: bytearray | None = None,
-    ) -> tuple[int, bytes]:
+    ) -> Response:
         content = b"" if body is None else msgspec.json.encode(body)
         headers = {"content-type": "application/json"} if content else {}
         agent = self._world.hosts[node].agent
         if agent is None:
-            raise engine_api.EngineApiError(f"{node} went down")  # between two requests of one command
+            raise EngineApiError(f"{node} went down")  # between two requests of one command
         answer = await agent.app.handle_request(Request.from_request_target(method, path, headers, content))
-        if isinstance(answer, Response):
-            return answer.status, answer.body
+        if isinstance(answer, WholeResponse):
+            return Response(answer.status, answer.body)
         with closing(answer):
             if isinstance(answer, HijackResponse):
                 await answer.talk(listener := _ReceiveOnlyConnection(received))
-                return HIJACKED, bytes(listener.received)
-            return 200, b"".join([piece async for piece in answer.pieces] if reads_streams else ())
+                return Response(HIJACKED, bytes(listener.received))
+            return Response(200, b"".join([piece async for piece in answer.pieces] if reads_streams else ()))
 
-    async def _run_on_node(
-        self, node: str, work: Coroutine[Any, Any, Outcome], timeout_s: float = TIMEOUT_S
-    ) -> Outcome:
-        """Run the API request handler ``work`` in a task of a simulated node, and return its outcome.
+    async def _run_on_node[Result](
+        self, node: str, work: Coroutine[Any, Any, Result], timeout_s: float = TIMEOUT_S
+    ) -> Result:
+        """Run the API request handler ``work`` in a task of a simulated node, and return its result.
 
-        The outcome's status code is -1 if the node is down, is killed during the request, or does not answer
+        Raises EngineApiError, also if the node is down, is killed during the request, or does not answer
         within ``timeout_s``.
         """
         agent = self._world.hosts[node].agent
         if agent is None or not agent.answers:
             work.close()
-            return Outcome(-1, f"{node} is down", is_unsent=True)
+            raise CommandNotStarted(f"{node} is down")
         task = self._world.start_task_on_node(node, work)
         mine = self._waiting.setdefault(node, {})
         mine[task] = None
@@ -138,18 +145,19 @@ class SimulatedDockerClient:
             if not task.done():
                 task.cancel()
         if task.cancelled():
-            return Outcome(-1, f"{node} went down")
+            raise EngineApiError(f"{node} went down")
         if not task.done():
-            return Outcome(-1, f"{node} does not answer")
-        if isinstance(error := task.exception(), engine_api.EngineApiError):
-            return Outcome(-1, str(error), is_unsent=isinstance(error, engine_api.CommandNotStarted))
-        return task.result() if error is None else self._report_node_exception(node, error)
+            raise EngineApiError(f"{node} does not answer")
+        error = task.exception()
+        if error is None or isinstance(error, EngineApiError):
+            return task.result()
+        self._report_node_exception(node, error)
+        raise EngineApiError(f"a bug in the host: {error!r}", 500)  # the status that a real node sends
 
-    def _report_node_exception(self, node: str, error: BaseException) -> Outcome:
-        """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""
+    def _report_node_exception(self, node: str, error: BaseException) -> None:
+        """Log an unexpected error in the node as a bug."""
         where = "".join(traceback.format_exception(error)[-3:])
         self._world.log.emit(node, "node.bug", {"task": "request", "error": repr(error), "where": where})
-        return Outcome(500, msgspec.json.encode({"message": f"a bug in the host: {error!r}"}).decode())
 
     def cancel_requests_to(self, node: str) -> None:
         """Cancel all pending requests to a node that went down."""

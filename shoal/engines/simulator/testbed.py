@@ -36,6 +36,7 @@ from shoal.testbed.interface import (
     TestbedObserver,
     Unsupported,
 )
+from shoal.testbed.response import Response
 from shoal.testbed.snapshot import SwarmSnapshot
 from shoal.testbed.transcript import ContainerOutput, ContainerOutputCollector
 
@@ -107,7 +108,7 @@ class SimulatedTestbed(WorldListener):
     async def sleep_until(self, at: float) -> None:
         await self._world.clock.sleep(max(0.0, at + self._start - self._world.clock.now()))
 
-    async def request(self, node: str, method: str, path: str, body: object = None) -> Outcome:
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
         return await self.clients.request(node, method, path, body)
 
     async def exec_in_container(

@@ -6,9 +6,11 @@ user's container runs, and whoever owns the file.
 
 import json
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.container_body import FOREVER
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.mount import DATA_LABEL
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.scenario.schema.model import DamageStep
@@ -51,16 +53,19 @@ async def damage_file(step: DamageStep, testbed: Testbed, docker: DockerClient, 
         "Labels": {DATA_LABEL: ":".join(folders)},
         "HostConfig": {"NetworkMode": "none", "VolumesFrom": [step.container]},
     }
-    created = await testbed.request(placed.node, "POST", "/containers/create", body)
-    if not ok(created):
-        raise StepFailed(error_message(created))
-    identity = json.loads(created.text)["Id"]
-    started = await testbed.request(placed.node, "POST", f"/containers/{identity}/start")
+    try:
+        identity = (await api.send(testbed, placed.node, api.containers.create(body))).id
+    except EngineApiError as error:
+        raise StepFailed(str(error)) from None
+    removal = api.containers.remove(identity, force=True)
+    try:
+        await api.send(testbed, placed.node, api.containers.start(identity))
+    except EngineApiError as error:
+        await api.try_send(testbed, placed.node, removal)
+        raise StepFailed(str(error)) from None
     command = ("python", "-c", PROGRAM, json.dumps([step.file, step.flip, step.truncate, seed]))
-    done = await testbed.exec_in_container(placed.node, identity, command) if ok(started) else None
-    await testbed.request(placed.node, "DELETE", f"/containers/{identity}?force=1")
-    if done is None:
-        raise StepFailed(error_message(started))
+    done = await testbed.exec_in_container(placed.node, identity, command)
+    await api.try_send(testbed, placed.node, removal)
     if done.code != 0:
         raise StepFailed(last_line(done.text))
     return last_line(done.text)

@@ -8,8 +8,10 @@ from dataclasses import replace
 from functools import partial
 from typing import cast
 
+from shoal.docker.api.errors import EngineApiError, with_container_name
 from shoal.docker.compose.replacement import ContainerReplacer, recreate_with_empty_volumes
-from shoal.docker.deployment.tracker import DockerClient, Verb, error_message, is_success_or_unchanged, ok
+from shoal.docker.deployment.failures import request_failure
+from shoal.docker.deployment.tracker import DockerClient, Verb
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.counter import FaultEffectCounter
@@ -19,14 +21,8 @@ from shoal.play.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.play.faults.spared_files import SparedFiles
 from shoal.play.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema import model
-from shoal.testbed.engine_api import with_container_name
 from shoal.testbed.failure_facts import FailureFacts
-from shoal.testbed.interface import (
-    StepFailed,
-    Testbed,
-    describe_error_and_record_timeout,
-    request_failure,
-)
+from shoal.testbed.interface import StepFailed, Testbed, describe_error_and_record_timeout
 
 CONFLICT = 409
 UNDO_S = 30.0
@@ -231,23 +227,26 @@ class LifecycleStepExecutor:
         name = step.container
         if name not in self._docker.containers:
             raise StepFailed(f'there is no container "{name}"', FailureFacts("no container"))
+        try:
+            await self._change_container(name, step)
+        except EngineApiError as error:
+            raise StepFailed(with_container_name(str(error), name), request_failure(error)) from None
+
+    async def _change_container(self, name: str, step: model.LifecycleStep) -> None:
         if isinstance(step, model.RestartStep) and step.loses_files:
             placed = self._docker.containers[name]
-            outcome = await (
-                recreate_with_empty_volumes(self._testbed, name, placed)
-                if placed.service
-                else self._docker.recreate_container(name)
-            )
+            if placed.service:
+                await recreate_with_empty_volumes(self._testbed, name, placed)
+            else:
+                await self._docker.recreate_container(name)
         elif isinstance(step, model.RestartStep) and step.new_container:
-            outcome = await self._replacer.replace_container(name)
+            await self._replacer.replace_container(name)
         elif isinstance(step, model.KillStep) and step.new_address:
             addresses = await dynamic_addresses(self._docker, name)
-            if is_success_or_unchanged(outcome := await self._docker.change_state(name, "kill")):
-                await block_reuse_of_old_addresses(self._docker, name, addresses, self._placeholders)
+            await self._docker.change_state(name, "kill")
+            await block_reuse_of_old_addresses(self._docker, name, addresses, self._placeholders)
         else:
-            outcome = await self._docker.change_state(name, cast("Verb", type(step).__struct_config__.tag))
-        if not is_success_or_unchanged(outcome):
-            raise StepFailed(with_container_name(error_message(outcome), name), request_failure(outcome))
+            await self._docker.change_state(name, cast("Verb", type(step).__struct_config__.tag))
 
     # -- returning --------------------------------------------------------------------------------
 
@@ -288,7 +287,8 @@ class LifecycleStepExecutor:
                     describe_error_and_record_timeout(error, self._testbed), FailureFacts.of_error(error)
                 ) from None
         else:
-            outcome = await self._docker.change_state(step.container, "unpause")
-            is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
-            if not is_over:
-                raise StepFailed(error_message(outcome), request_failure(outcome))
+            try:
+                await self._docker.change_state(step.container, "unpause")
+            except EngineApiError as error:
+                if error.status != CONFLICT and "is not paused" not in str(error):
+                    raise StepFailed(str(error), request_failure(error)) from None

@@ -5,13 +5,13 @@ down, placeholder containers are therefore started until one of them gets the ol
 Real deployments lose addresses to other containers in the same way.
 """
 
-import json
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.names import CLIENT
 from shoal.docker.deployment.container_body import FOREVER
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.errors import Failed
 from shoal.scenario.schema.containers import ScenarioContainer
 
@@ -20,12 +20,14 @@ PLACEHOLDERS_MAX = 32
 
 async def dynamic_addresses(docker: DockerClient, name: str) -> dict[str, int]:
     """Return a container's dynamically assigned address in each network. Raises Failed if it has none."""
-    if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
-        raise Failed(error_message(answer))
+    try:
+        shown = await docker.inspect(name)
+    except EngineApiError as error:
+        raise Failed(str(error)) from None
     addresses = {}
-    for network, endpoint in json.loads(answer.text)["NetworkSettings"]["Networks"].items():
-        address = endpoint["IPAddress"] or endpoint["GlobalIPv6Address"]
-        if address and address not in (endpoint.get("IPAMConfig") or {}).values():
+    for network, endpoint in shown.network_settings.networks.items():
+        address = endpoint.address or endpoint.address6
+        if address and address not in (endpoint.fixed_addresses or {}).values():
             addresses[network] = int(ip_address(address))
     if not addresses:
         raise Failed(f"{name} cannot get a new address: it has none of its own, or only fixed ones")
@@ -44,8 +46,10 @@ async def block_reuse_of_old_addresses(
         spec = ScenarioContainer(
             on=host, image="alpine:built-in", command=FOREVER, networks=tuple(addresses), restart="always"
         )
-        if not ok(outcome := await docker.run_container(placeholder, spec)):
-            raise Failed(f"no container can take the address of {name}: {error_message(outcome)}")
+        try:
+            await docker.run_container(placeholder, spec)
+        except EngineApiError as error:
+            raise Failed(f"no container can take the address of {name}: {error}") from None
         taken = await dynamic_addresses(docker, placeholder)
         addresses = {network: old for network, old in addresses.items() if taken[network] < old}
         if not addresses:

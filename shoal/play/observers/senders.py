@@ -1,10 +1,9 @@
 """Finds the member that sends the most packets. In a system with a leader, that is usually the leader."""
 
-import json
 from collections.abc import Callable, Sequence
-from urllib.parse import quote
 
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker import api
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.testbed.interface import Testbed
 
 WINDOW_S = 1.0
@@ -33,11 +32,10 @@ class BusiestSenderFinder:
         """Count the packets of a container, or of all containers of a node. What is down has sent none."""
         count = 0
         for name, placed in list(self._docker.containers.items()):
-            if candidate in (name, placed.node) and not self._is_away(placed.node):
-                path = f"/containers/{quote(name)}/stats?stream=0&one-shot=1"
-                if ok(answer := await self._testbed.request(placed.node, "GET", path)):
-                    interfaces = json.loads(answer.text).get("networks", {})
-                    count += sum(interface["tx_packets"] for interface in interfaces.values())
+            if candidate not in (name, placed.node) or self._is_away(placed.node):
+                continue
+            if stats := await api.try_send(self._testbed, placed.node, api.containers.stats(name)):
+                count += sum(interface.tx_packets for interface in stats.networks.values())
         return count
 
 

@@ -5,12 +5,13 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol, runtime_checkable
 
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker import api
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.play.faults.record import FaultHistory
 from shoal.play.observers.slowdowns import InfrastructureSlowdown, SlowdownLog
 from shoal.system.machine import timeouts
-from shoal.testbed.interface import Outcome, Testbed
+from shoal.testbed.interface import Testbed
 from shoal.testbed.snapshot import SwarmSnapshot
 
 TICK_S = 0.25
@@ -65,7 +66,7 @@ class StallDetector:
         self._is_idle: Callable[[str], bool] = lambda _: False
         if isinstance(testbed, SeesIdleNodes) and not testbed.avoids_polling:
             self._is_idle = testbed.is_node_idle
-        self._pings: dict[str, asyncio.Task[Outcome]] = {}
+        self._pings: dict[str, asyncio.Task[bytes | None]] = {}
         self._silent: dict[str, int] = {}
         """For how many ticks each host has not answered. A stall of Shoal itself is only one tick."""
         self._open: dict[str, InfrastructureSlowdown] = {}
@@ -78,7 +79,7 @@ class StallDetector:
         while True:
             for node in self._docker.living:
                 if node not in self._pings and (self._silent.get(node) or not self._is_idle(node)):
-                    ping = self._testbed.request(node, "GET", "/_ping")
+                    ping = api.try_send(self._testbed, node, api.system.ping())
                     self._pings[node] = tasks.start(ping, f"ping of {node}")
             due, self._away_s = self._testbed.now() + self._tick_s, 0.0
             await self._testbed.sleep_until(due)
@@ -105,7 +106,7 @@ class StallDetector:
             "Shoal itself did not run", late_s if late_s >= STALL_TICKS * TICK_S else 0.0
         )
         for node, ping in list(self._pings.items()):
-            has_answered = ping.done() and ok(self._pings.pop(node).result())
+            has_answered = ping.done() and self._pings.pop(node).result() is not None
             is_excused = (
                 has_answered or self._faults.is_node_unavailable(node) or node not in self._docker.living
             )

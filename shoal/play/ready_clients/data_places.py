@@ -1,11 +1,11 @@
 """Finds the folders in which a running server keeps its data."""
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterable, Sequence
 
 from shoal.databases.catalog import SYSTEMS
 from shoal.databases.processes import server_processes
+from shoal.docker.api.containers import Container
 from shoal.docker.deployment.mounts import storage_at
 from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.processes import ContainerProcesses
@@ -16,7 +16,7 @@ def data_places(
     system: str,
     name: str,
     container: ContainerProcesses,
-    inspected: Mapping[str, Any],
+    inspected: Container,
     data: Sequence[str],
     closed_files: Iterable[str] = (),
 ) -> list[DataPlace]:

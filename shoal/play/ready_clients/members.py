@@ -4,7 +4,6 @@ A server outside `from`, such as one behind a proxy, is a member if the new stor
 """
 
 import dataclasses
-import json
 from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from shoal.databases.processes import server_processes
 from shoal.databases.session import NoEffect, Session
 from shoal.docker.deployment.processes import read_processes, read_unwatched_files
 from shoal.docker.deployment.stores import Member, WorkloadStore
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.play.ready_clients.access import ServerAccess
 from shoal.play.ready_clients.data_places import data_places
 from shoal.play.ready_clients.outer_settings import read_outer_settings
@@ -95,10 +94,9 @@ class MemberSearch:
     async def _describe(self, name: str, member: Member, access: ServerAccess) -> Member:
         """Add the data folders and the settings to a member, as far as they can be read."""
         system, processes = self._spec.system, await read_processes(self._docker, name)
-        answer = await self._docker.send_container_request(name, "GET", "/json")
-        if not (processes.processes and ok(answer)):
+        inspected = await self._docker.try_inspect(name)
+        if not (processes.processes and inspected):
             return member
-        inspected = json.loads(answer.text)
         data = normalize_folder_paths(self._docker.containers[name].spec.data)
         asked = await access.call(name, [member.login], lambda server: server.read_settings())
         outer = await read_outer_settings(system, name, processes, self._testbed, self._docker)

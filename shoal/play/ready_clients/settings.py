@@ -2,18 +2,18 @@
 
 import io
 import itertools
-import json
 import posixpath
 import re
 import tarfile
-import urllib.parse
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from functools import partial
 from shlex import quote
-from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.containers import Config
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.processes import read_processes
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.processes import ProcessDetails
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import StepFailed
@@ -38,22 +38,21 @@ class _NeedsShell(Exception):
 
 async def read_server_settings(container: str, docker: DockerClient) -> ServerSettings:
     """Return the settings of a container, with those of the processes that run in it. Raises StepFailed."""
-    inspected = await docker.send_container_request(container, "GET", "/json")
-    if not ok(inspected):
-        problem = f"the settings of {container} cannot be read: {error_message(inspected)}"
-        raise StepFailed(problem, _UNREADABLE)
+    try:
+        config = (await docker.inspect(container)).config
+    except EngineApiError as error:
+        raise StepFailed(f"the settings of {container} cannot be read: {error}", _UNREADABLE) from None
     processes = (await read_processes(docker, container)).processes
-    return ServerSettings(
-        json.loads(inspected.text)["Config"], partial(_read_file, container, docker), processes
-    )
+    return ServerSettings(config, partial(_read_file, container, docker), processes)
 
 
 async def _read_file(container: str, docker: DockerClient, path: str) -> str:
     """Return the text of a file that a setting such as POSTGRES_PASSWORD_FILE names, or ""."""
-    query = f"/archive?path={urllib.parse.quote(path)}"
-    if not ok(archive := await docker.send_container_request(container, "GET", query)):
+    try:
+        archive = await docker.send_to_host_of(container, api.containers.archive(container, path))
+    except EngineApiError:
         return ""
-    with tarfile.open(fileobj=io.BytesIO(archive.text.encode())) as packed:
+    with tarfile.open(fileobj=io.BytesIO(archive)) as packed:
         if (member := packed.next()) and member.isfile() and (file := packed.extractfile(member)):
             return file.read().decode(errors="replace").rstrip("\n")
     return ""
@@ -67,20 +66,20 @@ class ServerSettings:
 
     def __init__(
         self,
-        config: Mapping[str, Any],
+        config: Config,
         read_file: Callable[[str], Awaitable[str]],
         processes: Sequence[ProcessDetails] = (),
     ) -> None:
         self._read_file = read_file
         variables = [
             *(entry for process in processes for entry in process.environment),
-            *(config.get("Env") or ()),
+            *(config.env or ()),
         ]
         self._values: dict[str, str] = dict(entry.partition("=")[::2] for entry in variables)
         self._unexpanded: dict[str, str] = {}
-        command = [*(config.get("Entrypoint") or ()), *(config.get("Cmd") or ())]
+        command = [*(config.entrypoint or ()), *(config.cmd or ())]
         self._commands = [(process.folder, process.command) for process in processes]
-        self._commands.append((config.get("WorkingDir") or "/", tuple(command)))
+        self._commands.append((config.working_dir or "/", tuple(command)))
         words = [word for _, command in self._commands for word in (*_shell_words(command), "")]
         for word, following in itertools.pairwise([*words, ""]):
             if option := _OPTION.fullmatch(word):

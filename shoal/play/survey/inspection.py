@@ -1,16 +1,16 @@
 """Tries each store of a project with its ready client, and finds its proxies and its data folders."""
 
-import json
 from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import PurePosixPath
-from typing import Any
 
 from msgspec.structs import replace
 
 from shoal.databases.catalog import SYSTEMS, are_related, server_programs_of
 from shoal.databases.processes import systems_in
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.stores import WorkloadStore
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.model.gaps import Gap
 from shoal.node.model.mount import KEPT
 from shoal.play.ready_clients.data_places import data_places
@@ -62,14 +62,9 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
     )
 
 
-async def _inspect_container(name: str, docker: DockerClient) -> dict[str, Any] | None:
-    answer = await docker.send_container_request(name, "GET", "/json")
-    return json.loads(answer.text) if ok(answer) else None
-
-
 async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
-    inspected = await _inspect_container(name, docker)
-    return inspected is not None and inspected["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
+    inspected = await docker.try_inspect(name)
+    return inspected is not None and inspected.host_config.restart_policy.name in ("", "no")
 
 
 def _peers_of(store: FoundStore, candidates: set[str], finder: ServerFinder) -> tuple[str, ...]:
@@ -137,13 +132,13 @@ class _StoreInspector:
 
     async def _is_failed_server(self, name: str, store: FoundStore) -> bool:
         """Return whether a container has exited with an error, and looks like a server of a store."""
-        inspected = await _inspect_container(name, self._docker)
-        if not inspected or not inspected["State"]["ExitCode"]:
+        inspected = await self._docker.try_inspect(name)
+        if not inspected or not inspected.state.exit_code:
             return False
-        words = " ".join([inspected["Path"], *(inspected["Args"] or ())]).replace("/", " ").split()
-        members = [await _inspect_container(member, self._docker) for member in store.members]
+        words = " ".join([inspected.path, *inspected.args]).replace("/", " ").split()
+        members = [await self._docker.try_inspect(member) for member in store.members]
         has_same_program = any(
-            member and (member["Image"], member["Path"]) == (inspected["Image"], inspected["Path"])
+            member and (member.image_id, member.path) == (inspected.image_id, inspected.path)
             for member in members
         )
         return has_same_program or not set(words).isdisjoint(server_programs_of(store.system))
@@ -153,12 +148,12 @@ class _StoreInspector:
         if self._testbed.has_virtual_time:  # the guest kernel gets copies of all mounts
             return ""
         for name in store.members:
-            if not (inspected := await _inspect_container(name, self._docker)):
+            if not (inspected := await self._docker.try_inspect(name)):
                 continue
             binds = {
-                mount["Destination"]
-                for mount in inspected["Mounts"]
-                if mount["Type"] == "bind" and f"/{KEPT}/" not in mount["Source"]
+                mount.destination
+                for mount in inspected.mounts
+                if mount.type == "bind" and f"/{KEPT}/" not in mount.source
             }
             for place in data_places(store.system, name, self._finder.containers[name], inspected, ()):
                 if place.mount_point in binds:
@@ -206,11 +201,12 @@ class _StoreInspector:
     async def _data_folder(self, place: DataPlace) -> str:
         if place.storage != "container":
             return place.mount_point
-        answer = await self._docker.send_container_request(place.container, "GET", "/changes")
-        changes = json.loads(answer.text) or () if ok(answer) else ()
-        return folder_for_volume(
-            place.folder, {change["Path"] for change in changes if change["Kind"] == _ADDED}
-        )
+        listing = api.containers.changes(place.container)
+        try:
+            changes = await self._docker.send_to_host_of(place.container, listing)
+        except EngineApiError:
+            changes = []
+        return folder_for_volume(place.folder, {change.path for change in changes if change.kind == _ADDED})
 
 
 def folder_for_volume(folder: str, added: Collection[str]) -> str:

@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Sequence
 
 from shoal.databases.catalog import strip_shell_notices
+from shoal.docker.api.errors import CommandNotStarted, EngineApiError
 from shoal.docker.deployment.commands import COMMAND_S, STARTING_S
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
@@ -14,7 +15,6 @@ from shoal.scenario.schema.background import ScenarioClient
 from shoal.system.machine import timeouts
 from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.channel import ExecStreams
-from shoal.testbed.engine_api import CommandNotStarted, EngineApiError
 from shoal.testbed.interface import Outcome, Testbed
 
 JOINED = ("sh", "-c", 'exec "$0" "$@" 2>&1')

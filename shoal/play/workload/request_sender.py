@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import STARTING_S, wget_status
 from shoal.docker.deployment.http_exchange import WrongResponse, check_status, format_request
 from shoal.docker.deployment.tracker import DockerClient
@@ -20,7 +21,6 @@ from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
 from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.channel import ExecStreams
-from shoal.testbed.engine_api import EngineApiError
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import Outcome, Testbed
 

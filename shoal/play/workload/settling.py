@@ -6,14 +6,15 @@ works. Markers come last, so they affect neither a passing run nor the count of 
 """
 
 import asyncio
-import json
 import math
 from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Sequence
+from http import HTTPStatus
 
 from msgspec.structs import replace
 
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker.api.errors import EngineApiError
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge.by_model.replicas import ReplicaReadComparison, could_falsely_appear_caught_up
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import FinalState
@@ -218,5 +219,7 @@ class FinalReadRunner:
         """Return whether a container is known to be removed, to have exited, or to have lost its host."""
         if name not in self._docker.containers or self._docker.was_container_host_killed(name):
             return True
-        answer = await self._docker.send_container_request(name, "GET", "/json")
-        return not json.loads(answer.text)["State"]["Running"] if ok(answer) else answer.code == 404
+        try:
+            return not (await self._docker.inspect(name)).state.running
+        except EngineApiError as error:
+            return error.status == HTTPStatus.NOT_FOUND

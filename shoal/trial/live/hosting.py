@@ -15,7 +15,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.directories import home
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.binds import with_binds_in_copies
 from shoal.docker.compose.names import Model
 from shoal.docker.compose.program.project_files import locate_project

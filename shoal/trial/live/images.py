@@ -4,9 +4,9 @@ import tempfile
 import threading
 from collections.abc import Callable
 from typing import IO
-from urllib.parse import quote
 
 from shoal.cluster.record import cluster_directory_path
+from shoal.docker import api
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.images.hosts import HostImages
 from shoal.engines.live.images.imitations import has_registry
@@ -61,7 +61,7 @@ class ImagesOfFirstCopy:
     def _archive_of(self, name: str, source: HostImages) -> IO[bytes]:
         if name not in self._archives:
             archive = tempfile.TemporaryFile(dir=cluster_directory_path(self._cluster))  # noqa: SIM115 - see close()
-            source.engine.stream_request("GET", f"/images/{quote(name)}/get", archive)
+            source.engine.download(api.images.save(name), archive)
             self._archives[name] = archive
         return self._archives[name]
 

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from shoal.cluster.calls.entries import is_troubled
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.compose.runner import COMPLETED
 from shoal.node.model.gaps import Gap
 from shoal.play.checks.automatic.disturbances import ApiRequest
@@ -103,7 +104,8 @@ class StopsOfTests:
                 if how["condition"] == COMPLETED and other in project.services_in_dependency_order:
                     await self._wait_for(other, ends=True)
             for container in down:
-                await docker.change_state(container, "start")
+                with suppress(EngineApiError):  # the wait below reports it
+                    await docker.change_state(container, "start")
             if down:
                 await self._wait_for(name, ends=False)
 

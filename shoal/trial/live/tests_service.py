@@ -4,14 +4,13 @@ A service of the second kind becomes idle: its container only waits, and each te
 """
 
 import asyncio
-import json
 from pathlib import PurePath
 
 from shoal.docker.compose.idle import dependents_of, may_end, unescaped, with_services_enabled
 from shoal.docker.compose.names import Model
 from shoal.docker.compose.program.refusals import describe_unsupported_keys
 from shoal.docker.compose.readiness import POLL_S
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Unsupported
@@ -56,11 +55,10 @@ async def start_with_tests_service(running: ComposeProjectRunner, name: str, doc
 
 async def _ends_soon(docker: DockerClient, container: str) -> bool:
     deadline = timeouts.now() + WATCH_S
-    while ok(answer := await docker.send_container_request(container, "GET", "/json")):
-        shown = json.loads(answer.text)
-        if shown["State"]["Status"] == "exited":
+    while shown := await docker.try_inspect(container):
+        if shown.state.status == "exited":
             return True
-        programs = {PurePath(word).name for word in (shown["Path"], *shown["Args"][:1])}
+        programs = {PurePath(word).name for word in (shown.path, *shown.args[:1])}
         if programs.intersection(WAITING_PROGRAMS) or timeouts.now() > deadline:
             break
         await asyncio.sleep(POLL_S)

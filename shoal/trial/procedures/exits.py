@@ -93,7 +93,7 @@ async def _choose_programs(trial: Trial) -> Callable[[Program], bool]:
     unhealthy = {
         name
         for name, shown in (await trial.stage.inspect_containers()).items()
-        if (shown["State"].get("Health") or {}).get("FailingStreak")
+        if shown.state.health and shown.state.health.failing_streak
     }
 
     def is_chosen(program: Program) -> bool:

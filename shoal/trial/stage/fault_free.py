@@ -139,9 +139,7 @@ async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -
         for program in printed.programs
         if program.running_since is not None
     }
-    health = {
-        name: shown["State"].get("Health") for name, shown in (await stage.inspect_containers()).items()
-    }
+    health = {name: shown.state.health for name, shown in (await stage.inspect_containers()).items()}
     at_work = [name for name in busy if all(job_marks([period], idle[name]) for period in busy[name])]
     probed = [stage.run.docker.containers[step.container].service for name, step in tests.items() if name]
     reached = reached_services([*stage.testers, *at_work, *probed], usual, links, idle)
@@ -158,7 +156,7 @@ async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -
         },
         log_forms={mask_numbers_and_ids(line.what) for line in printed.lines},
         jobs=jobs,
-        unhealthy={name for name, state in health.items() if state and state["Status"] != "healthy"},
+        unhealthy={name for name, state in health.items() if state and state.status != "healthy"},
         marks={service: job_marks(busy[service], idle[service]) for service in busy},
         idle=idle,
         calls=stage.calls.calls_between(runs[0].began),

@@ -6,7 +6,6 @@ from shoal.docker.compose.idle import command_in_service
 from shoal.docker.compose.names import CLIENT
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.deployment.commands import REFUSED
-from shoal.node.containers.health import health_check_from_config
 from shoal.scenario.schema.model import ExecStep
 from shoal.scenario.schema.values import Seconds
 from shoal.system.machine import timeouts
@@ -46,8 +45,8 @@ async def _find_health_probes(stage: Stage, project: DeployableComposeProject, w
     """
     probes = {}
     for name, shown in (await stage.inspect_containers()).items():
-        check = health_check_from_config(shown["Config"])
-        if check is not None and shown["State"]["Running"]:
+        check = shown.config.health_check()
+        if check is not None and shown.state.running:
             probes[f"health check of {name}"] = ExecStep(at=Seconds(), container=name, command=check.command)
     for step in await asyncio.gather(
         *(_http_probe(stage, port, within_s) for port in published_ports(project))

@@ -2,7 +2,6 @@
 
 import asyncio
 import itertools
-import json
 import random
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
@@ -14,9 +13,9 @@ from msgspec import structs
 
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.entries import is_work
+from shoal.docker.api.containers import Container
 from shoal.docker.compose.names import CLIENT
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.deployment.tracker import ok
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
@@ -345,25 +344,17 @@ class Stage:
         command = "nc", "-w", "1", address, str(port), "-e", "true"
         return (await self.run.docker.execute(CLIENT, command, is_own=True)).code == 0
 
-    async def inspect_containers(self) -> dict[str, Any]:
+    async def inspect_containers(self) -> dict[str, Container]:
         """Return the `docker inspect` data of the Compose containers by name, skipping unreachable ones."""
         docker = self.run.docker
         names = [name for name, placed in docker.containers.items() if placed.service]
-        answers = await asyncio.gather(
-            *(docker.send_container_request(name, "GET", "/json") for name in names)
-        )
-        return {
-            name: json.loads(answer.text) for name, answer in zip(names, answers, strict=True) if ok(answer)
-        }
+        answers = await asyncio.gather(*map(docker.try_inspect, names))
+        return {name: shown for name, shown in zip(names, answers, strict=True) if shown}
 
     async def addresses(self) -> dict[str, list[str]]:
         """Return the IPv4 addresses of each container."""
         return {
-            name: [
-                port["IPAddress"]
-                for port in shown["NetworkSettings"]["Networks"].values()
-                if port["IPAddress"]
-            ]
+            name: [port.address for port in shown.network_settings.networks.values() if port.address]
             for name, shown in (await self.inspect_containers()).items()
         }
 
@@ -373,5 +364,5 @@ class Stage:
         ``with_restarting`` adds those that wait for their restart.
         """
         ended = ("exited", "restarting") if with_restarting else ("exited",)
-        states = {name: shown["State"] for name, shown in (await self.inspect_containers()).items()}
-        return {name: state["ExitCode"] for name, state in states.items() if state["Status"] in ended}
+        states = {name: shown.state for name, shown in (await self.inspect_containers()).items()}
+        return {name: state.exit_code for name, state in states.items() if state.status in ended}

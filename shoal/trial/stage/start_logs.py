@@ -1,13 +1,12 @@
 """Describes the containers of a Compose project that has not come up."""
 
 import asyncio
-import json
-from collections.abc import Mapping
-from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.containers import Container
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.names import NAME, PROJECT_LABEL
 from shoal.docker.deployment.commands import last_line
-from shoal.docker.deployment.tracker import error_message, ok
 from shoal.node.text import without_terminal_codes
 from shoal.play.run import Run
 from shoal.system.masking.known import known_secrets
@@ -26,7 +25,7 @@ async def describe_containers(run: Run) -> str:
     by_host = await asyncio.gather(*(_inspect_project(testbed, node, lines) for node in testbed.node_names()))
     printed = (await testbed.read_container_output()).lines
     for shown in sorted((shown for host in by_host for shown in host), key=_has_failed):
-        name = shown["Name"].lstrip("/")
+        name = shown.name
         own = (without_terminal_codes(line.what).rstrip() for line in reversed(printed) if line.who == name)
         last = [*dict.fromkeys(filter(None, own))][: LINES_IF_FAILED if _has_failed(shown) else LINES_IF_WELL]
         lines += [f"{name}: {_describe_state(shown)}", *(f"  {line}" for line in reversed(last))]
@@ -34,34 +33,36 @@ async def describe_containers(run: Run) -> str:
     return "\n".join(known_secrets.mask_text(line)[:LINE_MAX] for line in lines)
 
 
-async def _inspect_project(testbed: Testbed, node: str, problems: list[str]) -> list[Any]:
-    async def get(path: str) -> Any:
-        if ok(answer := await testbed.request(node, "GET", path)):
-            return json.loads(answer.text)
-        problems.append(f"{node} does not show all its containers: {error_message(answer)}")
-        return []
+async def _inspect_project(testbed: Testbed, node: str, problems: list[str]) -> list[Container]:
+    async def send[Result](call: api.Call[Result]) -> Result | None:
+        try:
+            return await api.send(testbed, node, call)
+        except EngineApiError as error:
+            problems.append(f"{node} does not show all its containers: {error}")
+            return None
 
-    own = [each for each in await get("/containers/json?all=1") if each["Labels"].get(PROJECT_LABEL) == NAME]
-    return [shown for each in own if (shown := await get(f"/containers/{each['Id']}/json"))]
-
-
-def _has_failed(shown: Mapping[str, Any]) -> bool:
-    state = shown["State"]
-    is_healthy = state.get("Health", {}).get("Status", "healthy") == "healthy"
-    return bool(state["ExitCode"] or state.get("Error") or shown["RestartCount"] or not is_healthy)
+    listed = await send(api.containers.ps(ended=True)) or []
+    own = [each for each in listed if each.labels.get(PROJECT_LABEL) == NAME]
+    return [shown for each in own if (shown := await send(api.containers.inspect(each.id)))]
 
 
-def _describe_state(shown: Mapping[str, Any]) -> str:
-    state = shown["State"]
-    parts = [state["Status"]]
-    if state["Status"] in ("exited", "restarting"):
-        parts.append(f"exit code {state['ExitCode']}")
-    if state.get("OOMKilled"):
+def _has_failed(shown: Container) -> bool:
+    state = shown.state
+    is_healthy = state.health is None or state.health.status == "healthy"
+    return bool(state.exit_code or state.error or shown.restart_count or not is_healthy)
+
+
+def _describe_state(shown: Container) -> str:
+    state = shown.state
+    parts = [state.status]
+    if state.status in ("exited", "restarting"):
+        parts.append(f"exit code {state.exit_code}")
+    if state.oom_killed:
         parts.append("out of memory")
-    if shown["RestartCount"]:
-        parts.append(f"restarts: {shown['RestartCount']}")
-    if state["Status"] == "running" and (health := state.get("Health")):
-        parts.append(health["Status"])
-        if health["Status"] != "healthy" and health.get("Log"):
-            parts.append(f"health check: {last_line(health['Log'][-1]['Output'])}")
-    return ", ".join(filter(None, [*parts, state.get("Error")]))
+    if shown.restart_count:
+        parts.append(f"restarts: {shown.restart_count}")
+    if state.status == "running" and (health := state.health):
+        parts.append(health.status)
+        if health.status != "healthy" and health.log:
+            parts.append(f"health check: {last_line(health.log[-1].output)}")
+    return ", ".join(filter(None, [*parts, state.error]))

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
 from tests.support.addresses import some_address
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 ROOT = Path(__file__).parents[3]
@@ -24,7 +25,7 @@ MOUNT = 'mount -t tmpfs -o size="$1" none "$2" && shift 2 && exec "$@"'
 class Place:
     """A node on a disk of its own, seen from outside."""
 
-    engine: EngineClient
+    engine: RawEngineClient
     disk: Path
 
     def fill(self) -> None:
@@ -50,7 +51,7 @@ def place(tmp_path: Path, needs_root: None, request: pytest.FixtureRequest) -> I
     assert process.stdout is not None
     try:
         assert "answers at" in process.stdout.readline()
-        yield Place(EngineClient(socket, TIMEOUT_S), Path(f"/proc/{process.pid}/root{directory}"))
+        yield Place(RawEngineClient(socket, TIMEOUT_S), Path(f"/proc/{process.pid}/root{directory}"))
     finally:
         process.terminate()
         process.communicate(timeout=TIMEOUT_S)

@@ -7,7 +7,8 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import wait_until
 
 
@@ -44,7 +45,7 @@ def node(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(("keeps_alive", "connections"), [(False, 3), (True, 1)])
 def test_requests_share_a_connection_until_the_client_is_closed(node, keeps_alive, connections):
-    with closing(EngineClient(node.server_address, keeps_alive=keeps_alive)) as engine:
+    with closing(RawEngineClient(node.server_address, keeps_alive=keeps_alive)) as engine:
         assert [engine.request_bytes("GET", f"/{n}") for n in range(3)] == [b"/0", b"/1", b"/2"]
     wait_until(lambda: node.closed == node.accepted == connections)
     with pytest.raises(EngineApiError, match="the client is closed"):
@@ -53,7 +54,7 @@ def test_requests_share_a_connection_until_the_client_is_closed(node, keeps_aliv
 
 @pytest.mark.parametrize("path", ["/hijack", "/restart"])
 def test_a_connection_that_the_node_has_closed_fails_no_request(node, path):
-    with closing(EngineClient(node.server_address, keeps_alive=True)) as engine:
+    with closing(RawEngineClient(node.server_address, keeps_alive=True)) as engine:
         assert engine.request_bytes("GET", path) == path.encode()
         wait_until(lambda: node.closed == 1)
         assert engine.request_bytes("GET", "/next") == b"/next"

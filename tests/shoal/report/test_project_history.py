@@ -1,5 +1,6 @@
 """What a result says about the services of a project, and about their answers."""
 
+from shoal.docker.api.containers import ListedContainer
 from shoal.docker.compose.outages import NO_HOST, parse_container_state, with_updated_state_and_outages
 from shoal.report.summary import describe_service_outages, summarize_request_outcomes
 from shoal.scenario.results.result import Sample, ServiceResult
@@ -13,7 +14,9 @@ def after(*states: str) -> ServiceResult:
 
 
 def test_a_service_is_down_until_it_is_healthy() -> None:
-    starting = parse_container_state({"State": "running", "Status": "Up 1 second (health: starting)"})
+    starting = parse_container_state(
+        ListedContainer(state="running", status="Up 1 second (health: starting)")
+    )
     assert describe_service_outages(after("healthy", NO_HOST, starting, "healthy")) == (
         "db on node-2: down for 2.0 s, from 1.0 to 3.0 s (without its host); at the end: healthy"
     )

@@ -238,7 +238,7 @@ def test_far_managers_get_their_turn_beside_a_near_one():
             )
             return await asyncio.gather(*asked)
 
-        assert {outcome.code for outcome in swarm.wait_for(create_networks())} == {201}
+        assert {response.status for response in swarm.wait_for(create_networks())} == {201}
 
 
 @pytest.mark.slow

@@ -17,10 +17,10 @@ from unittest import mock
 from msgspec.structs import replace
 
 from shoal.cluster.calls.call_log import CallLog
+from shoal.docker import api
 from shoal.docker.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.deployment.set_up import set_up
-from shoal.docker.deployment.tracker import ok
 from shoal.engines.simulator import loop
 from shoal.engines.simulator.testbed import open_simulation
 from shoal.engines.simulator.world import Timing, WorldListener
@@ -264,11 +264,8 @@ class SimulatedProject:
             body["Labels"] = {PROJECT_LABEL: NAME}
             if service.has_health_check:
                 body["Healthcheck"] = {"Test": ["CMD", "health", name, start], "Interval": 2 * 10**9}
-            path = f"/containers/create?name={replica}"
-            assert ok(
-                answer := await testbed.request(container.on, "POST", path, body | {"HostConfig": host})
-            ), answer
-            assert ok(await testbed.request(container.on, "POST", f"/containers/{replica}/start"))
+            await api.send(testbed, container.on, api.containers.create(body | {"HostConfig": host}, replica))
+            await api.send(testbed, container.on, api.containers.start(replica))
             docker.containers[replica] = project.make_tracked_container(name, container)
             await asyncio.sleep(0.5)
 

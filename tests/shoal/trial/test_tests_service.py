@@ -1,10 +1,10 @@
 """A service that runs tests once waits for them; a service that serves keeps its program."""
 
 import contextlib
-import json
 
 import pytest
 
+from shoal.docker import api
 from shoal.docker.compose.idle import ALL_PROFILES, command_in_service
 from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
@@ -72,11 +72,11 @@ def test_a_program_that_ends_is_described_or_becomes_the_tests(tmp_path):
             await set_up(scenario, testbed, run.docker)
             with contextlib.suppress(StepFailed):  # it fails only if the program has ended by then
                 await running.build_and_start_services(run.docker)
-            await run.docker.send_container_request("tests", "POST", "/wait")
+            await run.docker.send_to_host_of("tests", api.containers.wait("tests"))
             assert await describe_containers(run) == "tests: exited, exit code 3\n  no db"
 
             assert await running.compose_down() == []
-            assert not json.loads((await testbed.request("node-1", "GET", "/volumes")).text)["Volumes"]
+            assert not (await api.send(testbed, "node-1", api.volumes.ls())).volumes
             await start_with_tests_service(running, "tests", run.docker)
             for given, code in ((), 3), (("exit 7",), 7):
                 command = await command_in_service(testbed, running.project, "tests", given)

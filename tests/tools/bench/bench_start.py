@@ -12,7 +12,7 @@ from pathlib import Path
 
 import aiohttp
 
-from shoal.docker.api.client import EngineClient
+from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import wait_until
 from tests.tools.bench import bench_latency, cpu
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Figures, Row, Section, Ways
@@ -54,7 +54,7 @@ def _start_containers(swarm: Cluster) -> None:
 
 
 def _running_count(swarm: Cluster) -> int:
-    engines = [EngineClient(Path(swarm.socket(host))) for host in (1, 2, 3)]
+    engines = [RawEngineClient(Path(swarm.socket(host))) for host in (1, 2, 3)]
     return sum(
         container["State"] == "running"
         for engine in engines
@@ -107,8 +107,8 @@ def containers() -> Iterator[Ways]:
         yield {"real": partial(median_ms, "crun"), "stub": partial(median_ms, "simulated")}
 
 
-def _prepare(swarm: Cluster) -> list[EngineClient]:
-    engines = [EngineClient(Path(swarm.socket(host + 1))) for host in range(HOSTS)]
+def _prepare(swarm: Cluster) -> list[RawEngineClient]:
+    engines = [RawEngineClient(Path(swarm.socket(host + 1))) for host in range(HOSTS)]
     for number in range(NETWORKS):
         engines[0].request_json(
             "POST", "/networks/create", {"Name": f"n{number}", "Driver": "overlay", "Attachable": True}

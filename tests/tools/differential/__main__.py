@@ -18,7 +18,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.status import Status
 
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from tests.support.debian import NoPackages, Say
 from tests.tools.differential import hosts, packages, report, swarms
 from tests.tools.differential.compare import Comparison, Judge

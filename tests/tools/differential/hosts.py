@@ -22,7 +22,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.tools.differential import images
 from tests.tools.differential.packages import NoEngine, Tree
 
@@ -178,7 +179,7 @@ def _children(process: subprocess.Popen[bytes]) -> list[int]:
 
 
 def _wait(path: Path, process: subprocess.Popen[bytes], folder: Path) -> None:
-    engine = EngineClient(path)
+    engine = RawEngineClient(path)
     deadline = time.monotonic() + START_S_MAX
     while time.monotonic() < deadline and process.poll() is None:
         with contextlib.suppress(EngineApiError):

@@ -11,7 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker.api.errors import EngineApiError
+from tests.support.raw_engine import RawEngineClient
 from tests.tools.differential.normalise import MARKS, RANDOM_NAME, has_unknown_id, normalise
 from tests.tools.differential.script import FOLDER, SWARM, Script, Step
 
@@ -64,7 +65,7 @@ class Player:
     """How long a command is given again that waits for something."""
 
     def __post_init__(self) -> None:
-        self._engine = EngineClient(self.socket, COMMAND_S_MAX)
+        self._engine = RawEngineClient(self.socket, COMMAND_S_MAX)
 
     def play(self, script: Script) -> list[Outcome]:
         """Every step's outcome, from a clean engine on."""

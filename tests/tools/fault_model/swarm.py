@@ -10,6 +10,8 @@ from itertools import count, cycle
 from pathlib import Path
 from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.call import plain_json
 from shoal.system.machine import timeouts
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.interface import Testbed
@@ -85,9 +87,8 @@ class Swarm:
         return _address(route.server, routes.NETWORK_OF[route.way])
 
     async def _call(self, host: str, path: str, body: object = None) -> Any:
-        outcome = await self.testbed.request(host, "GET" if body is None else "POST", path, body or None)
-        assert 200 <= outcome.code < 400, f"{host} {path}: {outcome.text}"
-        return json.loads(outcome.text or "null")
+        call = api.Call("GET" if body is None else "POST", path, plain_json, body or None)
+        return await api.send(self.testbed, host, call)
 
     # -- building ---------------------------------------------------------------------------------
 

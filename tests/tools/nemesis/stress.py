@@ -5,11 +5,12 @@ networks --> users, nemesis, invariants all the time --> heal --> everybody reac
 """
 
 import asyncio
-import json
 from dataclasses import dataclass
 
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import TrackedContainer
-from shoal.docker.deployment.tracker import DockerClient, error_message
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
 from shoal.play.checks.convergence import SwarmRecoveryCheck
@@ -47,10 +48,8 @@ async def run_stress(testbed: Testbed, history: History, seed: int, plan: Stress
     before = await _keys(testbed)
     body = {"Driver": "overlay", "Attachable": True}
     for number in range(4):
-        made = await testbed.request(
-            testbed.node_names()[0], "POST", "/networks/create", {"Name": f"{PREFIX}{number}", **body}
-        )
-        assert made.code == 201, made.text
+        creation = api.networks.create({"Name": f"{PREFIX}{number}", **body})
+        await api.send(testbed, testbed.node_names()[0], creation)
     testbed.start_scenario_clock()
     inspector = InvariantRunner(
         create_invariants(), lambda broken: history.find(f"{broken.subject}: {broken.text}"), testbed.now
@@ -99,23 +98,24 @@ async def _containers(testbed: Testbed) -> list[tuple[str, str, bool]]:
     """Return all containers but those of services: node, name, and whether it runs in a network."""
     found = []
     for node in testbed.node_names():
-        for each in json.loads((await testbed.request(node, "GET", "/containers/json?all=1")).text):
-            if TASK in each["Labels"]:
+        for each in await api.send(testbed, node, api.containers.ps(ended=True)):
+            if TASK in each.labels:
                 continue
-            runs = each["State"] == "running" and bool(each["NetworkSettings"]["Networks"])
-            found.append((node, each["Names"][0].strip("/"), runs))
+            runs = each.state == "running" and bool(each.network_settings.networks)
+            found.append((node, each.name, runs))
     return found
 
 
 async def _remove_all(testbed: Testbed, history: History, before: set[str]) -> None:
     """Remove everything that users created, and check that nothing is left."""
     manager = testbed.node_names()[0]
-    for service in json.loads((await testbed.request(manager, "GET", "/services")).text):
-        await testbed.request(manager, "DELETE", f"/services/{service['ID']}")
+    for service in await api.send(testbed, manager, api.services.ls()):
+        await api.try_send(testbed, manager, api.services.remove(service.id))
     for node, name, _ in await _containers(testbed):
-        removed = await testbed.request(node, "DELETE", f"/containers/{name}?force=1")
-        if removed.code != 204:
-            history.find(f"{name} on {node} cannot be removed: {error_message(removed)}")
+        try:
+            await api.send(testbed, node, api.containers.remove(name, force=True))
+        except EngineApiError as error:
+            history.find(f"{name} on {node} cannot be removed: {error}")
     deadline = timeouts.Deadline(CLEAN_S)
     while problem := await _left(testbed, before):
         if deadline.is_over():
@@ -129,9 +129,10 @@ async def _left(testbed: Testbed, before: set[str]) -> str:
     seen = await testbed.take_swarm_snapshot()
     for network in seen.networks:
         if network.name.startswith(PREFIX):
-            removed = await testbed.request(testbed.node_names()[0], "DELETE", f"/networks/{network.id}")
-            if removed.code != 204:
-                return f"network {network.name} cannot be removed: {error_message(removed)}"
+            try:
+                await api.send(testbed, testbed.node_names()[0], api.networks.remove(network.id))
+            except EngineApiError as error:
+                return f"network {network.name} cannot be removed: {error}"
     left = await _keys(testbed) - before
     return f"{len(left)} keys are left in the store, such as {min(left)}" if left else _ports(seen)
 

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from itertools import count
 from typing import Any
 
-from shoal.docker.deployment.tracker import error_message
+from shoal.docker.api.errors import EngineApiError
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Outcome, Testbed
 from tests.tools.nemesis.history import Absences, History
@@ -55,7 +55,14 @@ class Client:
 
     async def _ask(self, node: str, method: str, path: str, body: object = None) -> Outcome:
         began = self.testbed.now(), timeouts.now()
-        outcome = await self.testbed.request(node, method, path, body)
+        try:
+            response = await self.testbed.request(node, method, path, body)
+        except EngineApiError as error:
+            outcome = Outcome(error.status or -1, str(error))
+        else:
+            is_error = response.status >= 400
+            text = str(EngineApiError.of_response(response)) if is_error else response.body.decode()
+            outcome = Outcome(response.status, text)
         whom = f" {body['Container']}" if isinstance(body, dict) and "Container" in body else ""
         self._check(node, f"{method} {path}{whom}", began, outcome)
         return outcome
@@ -63,7 +70,7 @@ class Client:
     def _check(self, node: str, asked: str, began: tuple[float, float], outcome: Outcome) -> None:
         """``began`` is the time of the testbed, and that of timeouts, which allows for a busy machine."""
         took = self.testbed.now() - began[0]
-        said = "" if 0 <= outcome.code < 400 else f" {error_message(outcome)}"
+        said = "" if 0 <= outcome.code < 400 else f" {outcome.text}"
         self._history.add(self.name, f"{node} {asked}: {outcome.code}{said} ({took:.3f} s)")
         if BUG in outcome.text:
             self._history.find(f"{node} {asked}: {outcome.text}")

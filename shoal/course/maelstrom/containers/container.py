@@ -3,14 +3,15 @@
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path
-from urllib.parse import quote
 
 from shoal.cluster.record import ClusterError
+from shoal.docker import api
+from shoal.docker.api.containers import Action
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.container_body import container_create_request_body
-from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.scenario.schema.containers import ScenarioContainer
-from shoal.testbed.interface import Outcome
+from shoal.testbed.response import Response
 
 NETWORK = "maelstrom"
 CARRIER_AT = "/carrier"
@@ -27,19 +28,24 @@ class CancellationSafeDockerClient:
 
     def __init__(self, testbed: LiveTestbed) -> None:
         self._testbed = testbed
-        self._running: dict[asyncio.Task[Outcome], None] = {}
+        self._running: dict[asyncio.Task[Response], None] = {}
 
-    async def send_request(self, host: str, method: str, path: str, body: object = None) -> Outcome:
+    async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
         """Send a request to a host. It runs to completion even if the caller is cancelled."""
-        task = asyncio.create_task(self._testbed.request(host, method, path, body))
+        task = asyncio.create_task(self._testbed.request(node, method, path, body))
         self._running[task] = None
-        task.add_done_callback(self._running.pop)
+        task.add_done_callback(self._forget)
         return await asyncio.shield(task)
+
+    def _forget(self, task: asyncio.Task[Response]) -> None:
+        del self._running[task]
+        if not task.cancelled():
+            task.exception()  # else asyncio logs the error of a request whose caller has gone
 
     async def wait_for_network(self, host: str) -> None:
         """Poll until the overlay network exists on a host. Raises ClusterError on timeout."""
         for _ in range(round(NETWORK_S / POLL_S)):
-            if ok(await self.send_request(host, "GET", f"/networks/{NETWORK}?scope=swarm")):
+            if await api.try_send(self, host, api.networks.inspect(NETWORK, scope="swarm")):
                 return
             await asyncio.sleep(POLL_S)
         raise ClusterError(f"{host} does not learn of the network {NETWORK}: is it cut off from the store?")
@@ -72,21 +78,19 @@ class Container:
         body["HostConfig"]["Mounts"].append(
             {"Type": "bind", "Source": str(folder), "Target": CARRIER_AT, "ReadOnly": True}
         )
-        path = f"/containers/create?name={quote(self._name)}"
-        outcome = await self._requests.send_request(self.host, "POST", path, body)
-        if not ok(outcome):
-            raise ClusterError(f"{self.host} cannot create container {self._name}: {error_message(outcome)}")
+        try:
+            await api.send(self._requests, self.host, api.containers.create(body, self._name))
+        except EngineApiError as error:
+            raise ClusterError(f"{self.host} cannot create container {self._name}: {error}") from None
 
-    async def change_state(self, verb: str) -> None:
+    async def change_state(self, verb: Action) -> None:
         """Start, pause or unpause the container, as ``verb`` says. Raises ClusterError."""
-        outcome = await self._send_lifecycle_request(verb)
-        if not ok(outcome):
-            raise ClusterError(f"docker {verb} {self._name} has failed: {error_message(outcome)}")
+        try:
+            await api.send(self._requests, self.host, api.containers.change_state(self._name, verb))
+        except EngineApiError as error:
+            raise ClusterError(f"docker {verb} {self._name} has failed: {error}") from None
 
     async def kill(self) -> None:
         """Kill the container if it is running, and wait for it to exit."""
-        await self._send_lifecycle_request("kill")
-        await self._send_lifecycle_request("wait")
-
-    async def _send_lifecycle_request(self, verb: str) -> Outcome:
-        return await self._requests.send_request(self.host, "POST", f"/containers/{quote(self._name)}/{verb}")
+        await api.try_send(self._requests, self.host, api.containers.change_state(self._name, "kill"))
+        await api.try_send(self._requests, self.host, api.containers.wait(self._name))

@@ -30,8 +30,9 @@ from shoal.course.maelstrom.programs.launcher import (
     StartTimedOut,
     describe_exit,
 )
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.container_body import FILES_AT
-from shoal.docker.deployment.tracker import error_message, ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.model.gaps import Gap, GapLog
 from shoal.system.advice.suggestions import suggested_command
@@ -151,12 +152,13 @@ class ContainerLauncher:
         """Create the network, and start the container of the clients. Raises ClusterError."""
         hosts = dict.fromkeys(container.host for container in self._containers.values())
         network = {"Name": NETWORK, "Driver": "overlay", "Attachable": True}
-        outcome = await self._requests.send_request(next(iter(hosts)), "POST", "/networks/create", network)
-        if not ok(outcome):
+        try:
+            await api.send(self._requests, next(iter(hosts)), api.networks.create(network))
+        except EngineApiError as error:
             raise ClusterError(
-                f"the nodes get no network: {error_message(outcome)}. Wait for the end of the run that "
+                f"the nodes get no network: {error}. Wait for the end of the run that "
                 "uses it. If there is none, remove the containers n0, n1 ... and then this network"
-            )
+            ) from None
         for host in hosts:
             await self._requests.wait_for_network(host)
         await self._start_container(carrier.CLIENTS, self._clients, ())

@@ -14,13 +14,14 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import IO
-from urllib.parse import quote, urlencode
 
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.portable import folder_independent_image_names
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.guest.archives.cpio import (
@@ -181,8 +182,8 @@ def collect_scenario_images(
         for name in sorted(needed | later):
             try:
                 supplier.require(WantedImage(name))
-                shown = engine.request_json("GET", f"/images/{quote(name)}/json")
-                identities[name], images.users[name] = shown["Id"], shown["Config"].get("User", "")
+                shown = engine.send(api.images.inspect(name))
+                identities[name], images.users[name] = shown.id, shown.config.user
             except (EngineApiError, Unsupported) as error:
                 if name in needed:
                     raise Unsupported(str(error)) from None
@@ -241,11 +242,9 @@ def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
 def _pulled_layers(engine: EngineClient) -> set[str]:
     """Return the layer ids of all images that a Docker host has pulled. Raises EngineApiError."""
     layers: set[str] = set()
-    for image in engine.request_json("GET", "/images/json"):
-        if image["RepoDigests"]:
-            layers.update(
-                engine.request_json("GET", f"/images/{image['Id']}/json")["RootFS"].get("Layers", ())
-            )
+    for image in engine.send(api.images.ls()):
+        if image.repo_digests:
+            layers.update(engine.send(api.images.inspect(image.id)).root_fs.layers)
     return layers
 
 
@@ -343,11 +342,7 @@ class _ImageUnpacker:
 
     def _save_image(self) -> Path:
         if self._saved is None:
-            self.engine.stream_request(
-                "GET",
-                f"/images/get?{urlencode({'names': self.identity})}",
-                file := self._new_temporary_file(),
-            )
+            self.engine.download(api.images.save(self.identity), file := self._new_temporary_file())
             file.flush()
             self._saved = proc_fd_path_of(file)
         return self._saved

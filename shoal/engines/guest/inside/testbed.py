@@ -5,14 +5,13 @@ is read only after a container or a fault has changed there, and otherwise ever 
 """
 
 import asyncio
-import json
 import math
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from urllib.parse import quote
 
+from shoal.docker.api import attached, system
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.scenario.schema.model import ExpectStep, LifecycleStep, Scenario
@@ -24,7 +23,7 @@ AFTERMATH_S = 0.05
 RETRY_S = 0.5
 PACKET_BATCH_S = 0.5
 ACTIONS = ("create", "start", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status")
-_FILTERS = quote(json.dumps({"type": ["container"], "event": ACTIONS}))
+_EVENTS = system.events({"type": ["container"], "event": ACTIONS})
 
 
 class _NodeEventWatcher:
@@ -60,15 +59,10 @@ class _NodeEventWatcher:
             await asyncio.sleep(RETRY_S)
 
     async def _read_event_stream(self) -> None:
-        reader, writer = await asyncio.open_unix_connection(self._socket_path)
         try:
-            request = f"GET /events?filters={_FILTERS} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
-            writer.write(request.encode())
-            while await reader.read(1 << 16):
-                self._record_change(time.monotonic())
+            await attached.follow(self._socket_path, _EVENTS, lambda: self._record_change(time.monotonic()))
         finally:
             self._record_change(math.inf)
-            writer.close()
 
 
 class GuestTestbed(LiveTestbed):

@@ -4,11 +4,11 @@ A container has the rights of the project's containers, on whichever machine its
 """
 
 import asyncio
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from shoal.docker.deployment.tracker import error_message, ok
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.testbed import LiveTestbed
 
 POLL_S = 0.05
@@ -48,7 +48,7 @@ async def fill_volume(
 
     Raises CopyFailed and OSError.
     """
-    await request(testbed, node, "POST", "/volumes/create", {"Name": name, "Labels": labels})
+    await send(testbed, node, api.volumes.create(name, labels))
     mounts = [*original, {"Type": "volume", "Source": name, "Target": "/to"}]
     body = {
         # The cp of BusyBox fills the holes of sparse files, but a guest has no other.
@@ -58,28 +58,29 @@ async def fill_volume(
         "Tty": True,  # so that its log is plain text
         "HostConfig": {"Mounts": mounts, "NetworkMode": "none", "Runtime": "crun"},
     }
-    path = f"/containers/{json.loads(await request(testbed, node, 'POST', '/containers/create', body))['Id']}"
+    identity = (await send(testbed, node, api.containers.create(body))).id
     try:
-        await request(testbed, node, "POST", f"{path}/start")
+        await send(testbed, node, api.containers.start(identity))
         # A large folder takes longer than a single request may.
-        while (state := json.loads(await request(testbed, node, "GET", f"{path}/json"))["State"])["Running"]:  # noqa: ASYNC110
+        while (state := (await send(testbed, node, api.containers.inspect(identity))).state).running:  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
-        said = (await request(testbed, node, "GET", f"{path}/logs?stdout=1&stderr=1&tail=1")).strip()
+        said = (await send(testbed, node, api.containers.logs(identity, tail=1, tty=True))).strip()
     finally:
-        await request(testbed, node, "DELETE", f"{path}?force=1")
-    if state["ExitCode"] == NO_ROOM:
+        await send(testbed, node, api.containers.remove(identity, force=True))
+    if state.exit_code == NO_ROOM:
         size_mb, free_mb = (int(kilobytes) >> 10 for kilobytes in said.split())
         raise CopyFailed(
             f"it takes {size_mb} MB, which would fill the disk of {node}, where {free_mb} MB are free. "
             "Make room there, or set SHOAL_HOME to a folder on a larger disk"
         )
-    if state["ExitCode"]:
-        raise CopyFailed(said or f"the copying container has ended with code {state['ExitCode']}")
+    if state.exit_code:
+        raise CopyFailed(said or f"the copying container has ended with code {state.exit_code}")
     return int(said.split()[0]) << 10
 
 
-async def request(testbed: LiveTestbed, node: str, method: str, path: str, body: object = None) -> str:
-    """Return a host's answer to a request. Raises CopyFailed and OSError."""
-    if not ok(answer := await testbed.request(node, method, path, body)):
-        raise CopyFailed(error_message(answer))
-    return answer.text
+async def send[Result](testbed: LiveTestbed, node: str, call: api.Call[Result]) -> Result:
+    """Return the result of a call. Raises CopyFailed and OSError."""
+    try:
+        return await api.send(testbed, node, call)
+    except EngineApiError as error:
+        raise CopyFailed(str(error)) from None

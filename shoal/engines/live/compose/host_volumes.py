@@ -1,12 +1,11 @@
 """Builds the definitions of a Compose project's named volumes for each host of a live cluster."""
 
 from collections.abc import Callable, Mapping, Sequence
-from urllib.parse import quote
 
+from shoal.docker import api
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.readiness import ProjectStartFailed
 from shoal.docker.compose.volumes import Volume, shared_volume_definitions, volume_with_prefixed_name
-from shoal.docker.deployment.tracker import ok
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.testbed.failure_facts import FailureFacts
 
@@ -51,7 +50,7 @@ async def reject_existing_volumes(testbed: LiveTestbed, node: str, volumes: Mapp
     for volume in volumes.values():
         if not volume.get("external"):
             name = volume["name"]
-            if ok(await testbed.request(node, "GET", f"/volumes/{name}")):
+            if await api.try_send(testbed, node, api.volumes.inspect(name)):
                 raise ProjectStartFailed(
                     f"{node} already has the volume {name}, which this run would use and delete: "
                     "use another cluster, or remove it with docker volume rm",
@@ -62,4 +61,4 @@ async def reject_existing_volumes(testbed: LiveTestbed, node: str, volumes: Mapp
 async def hosts_with_volume(testbed: LiveTestbed, volume: str, preferred: Sequence[str]) -> list[str]:
     """Return the hosts that have a volume, the preferred ones first."""
     nodes = dict.fromkeys((*preferred, *testbed.node_names()))
-    return [node for node in nodes if ok(await testbed.request(node, "GET", f"/volumes/{quote(volume)}"))]
+    return [node for node in nodes if await api.try_send(testbed, node, api.volumes.inspect(volume))]

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from shoal.cluster.folder_sync.client import FolderSync
+from shoal.docker import api
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.gaps import gaps_of_project
 from shoal.docker.compose.host_services import replica_definition_for_host
 from shoal.docker.compose.names import NAME
@@ -28,8 +30,9 @@ from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.readiness import ProjectStartFailed, ServiceUnhealthy, wait_for_container
 from shoal.docker.compose.removal import remove_project
 from shoal.docker.deployment.commands import last_line
+from shoal.docker.deployment.failures import request_failure
 from shoal.docker.deployment.set_up import StartProject
-from shoal.docker.deployment.tracker import DockerClient, error_message, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.docker.environment import docker_environment_for_socket
 from shoal.engines.live.compose.copy_messages import finish_copies
 from shoal.engines.live.compose.host_volumes import reject_existing_volumes, volumes_by_host
@@ -44,7 +47,7 @@ from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.gaps import possible_cause
 from shoal.scenario.schema.model import Scenario
 from shoal.testbed.failure_facts import FailureFacts
-from shoal.testbed.interface import Unsupported, request_failure
+from shoal.testbed.interface import Unsupported
 
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
@@ -257,10 +260,9 @@ class ComposeProjectRunner:
         """
         logs = self._testbed.crash_logs
         logs.scan_new_lines()
-        if logs.stand_ins and ok(answer := await docker.send_container_request(name, "GET", "/json")):
-            shown = json.loads(answer.text)
-            gap = logs.stand_ins.get((node, str(parse_image_reference(shown["Config"]["Image"]))))
-            if gap and shown["Image"] in catalogue.built_in_image_records():
+        if logs.stand_ins and (shown := await docker.try_inspect(name)):
+            gap = logs.stand_ins.get((node, str(parse_image_reference(shown.config.image))))
+            if gap and shown.image_id in catalogue.built_in_image_records():
                 raise Unsupported(str(gap))
 
     async def _warn_if_subnets_overlap_gwbridge(self, node: str) -> None:
@@ -268,8 +270,9 @@ class ComposeProjectRunner:
 
         Containers on overlay networks reach the outside through that bridge, so packets could be misrouted.
         """
-        if ok(answer := await self._testbed.request(node, "GET", f"/networks/{GATEWAY_BRIDGE}")):
-            gateway = json.loads(answer.text)["IPAM"]["Config"][0]["Gateway"]
+        bridge = await api.try_send(self._testbed, node, api.networks.inspect(GATEWAY_BRIDGE))
+        if bridge and bridge.ipam.config:
+            gateway = bridge.ipam.config[0].gateway
             for subnet in subnets_of(self.project.model):
                 if subnets_overlap(subnet, gateway):
                     self._warn(
@@ -326,14 +329,12 @@ class ComposeProjectRunner:
                     warning
                 )
         for number, (name, container) in enumerate(here.items(), start=1):
-            renamed = await self._testbed.request(
-                node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"
-            )
-            if not ok(renamed):
+            try:
+                await api.send(self._testbed, node, api.containers.rename(f"{NAME}-{service}-{number}", name))
+            except EngineApiError as error:
                 raise ProjectStartFailed(
-                    f"the container of {service} cannot get the name {name}: {error_message(renamed)}",
-                    request_failure(renamed),
-                )
+                    f"the container of {service} cannot get the name {name}: {error}", request_failure(error)
+                ) from None
             docker.containers[name] = self.project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
 
@@ -350,8 +351,10 @@ class ComposeProjectRunner:
         self.project = self.copies.project_with_copies((*self.project.idle, service))
         self._file = self.project.compose_file_for_hosts()
         for name in self.project.containers_of(service):
-            if not ok(answer := await docker.remove_container(name)):
-                raise ProjectStartFailed(error_message(answer), request_failure(answer))
+            try:
+                await docker.remove_container(name)
+            except EngineApiError as error:
+                raise ProjectStartFailed(str(error), request_failure(error)) from None
         for node in dict.fromkeys(self.project.hosts_of(service)):
             await self._start_service(docker, service, node)
 

@@ -5,13 +5,12 @@ The copy of a data folder is removed with the project. The others stay on their 
 
 import contextlib
 import dataclasses
-import json
 import os
 from collections.abc import Iterator, Sequence
 from typing import Any
-from urllib.parse import quote
 
 from shoal.cluster.folder_sync.kept import RUNS_MAX, new_stamp
+from shoal.docker import api
 from shoal.docker.compose.binds import (
     Bind,
     PrivateCopy,
@@ -25,7 +24,7 @@ from shoal.docker.compose.binds import (
 from shoal.docker.compose.names import NAME, PROJECT_LABEL
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.volumes import Volume
-from shoal.engines.live.compose.copy_containers import CopyFailed, fill_volume, request
+from shoal.engines.live.compose.copy_containers import CopyFailed, fill_volume, send
 from shoal.engines.live.compose.copy_messages import cannot_copy, short_path
 from shoal.engines.live.compose.host_volumes import hosts_with_volume
 from shoal.engines.live.testbed import LiveTestbed
@@ -138,20 +137,17 @@ class VolumeCopies:
         try:
             await fill_volume(self._testbed, node, name, {KEPT_LABEL: self._stamp}, mounts, parts)
         except CopyFailed:
-            await request(self._testbed, node, "DELETE", f"/volumes/{quote(name)}?force=1")
+            await send(self._testbed, node, api.volumes.remove(name, force=True))
             raise
 
     async def _delete_oldest(self, node: str) -> None:
-        query = quote(json.dumps({"label": [KEPT_LABEL]}))
-        volumes = json.loads(await request(self._testbed, node, "GET", f"/volumes?filters={query}"))[
-            "Volumes"
-        ]
-        stamps = {volume["Name"]: volume["Labels"][KEPT_LABEL] for volume in volumes or ()}
+        kept = await send(self._testbed, node, api.volumes.ls({"label": [KEPT_LABEL]}))
+        stamps = {volume.name: volume.labels[KEPT_LABEL] for volume in kept.volumes or () if volume.labels}
         newest = sorted({*stamps.values(), self._stamp})[-RUNS_MAX:]
         for name, stamp in stamps.items():
             if stamp not in (*newest, self._stamp):
                 with contextlib.suppress(CopyFailed):  # a container of the user has it
-                    await request(self._testbed, node, "DELETE", f"/volumes/{quote(name)}")
+                    await send(self._testbed, node, api.volumes.remove(name))
 
     def gaps(self) -> Iterator[Gap]:
         """Yield a gap for each path that services may share, but of which each host has its own copy."""

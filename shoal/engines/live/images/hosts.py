@@ -5,11 +5,13 @@ import json
 import shutil
 import tarfile
 from collections.abc import Sequence
+from http import HTTPStatus
 from pathlib import Path
 from typing import IO
-from urllib.parse import quote
 
-from shoal.docker.api.client import EngineApiError, EngineClient
+from shoal.docker import api
+from shoal.docker.api.client import EngineClient
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.program.project_files import run_command
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.environment import docker_environment_for_socket
@@ -17,7 +19,6 @@ from shoal.docker.local_engines import TRANSFER_S
 from shoal.node.model.image import parse_image_document
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
-from shoal.testbed.engine_api import response_body_or_raise
 
 
 class ImageTransferFailed(Exception):
@@ -33,18 +34,22 @@ class HostImages:
 
     def architecture(self) -> str | None:
         """Return the architecture of the images that the host can run; None if it runs only stubs."""
-        info = self.engine.request_json("GET", "/info")
-        return None if set(info["Runtimes"]) == {"simulated"} else str(info["Architecture"])
+        info = self.engine.send(api.system.info())
+        return None if set(info.runtimes) == {"simulated"} else info.architecture
 
     def find_id(self, name: str) -> str | None:
         """Return the id of an image; None if the host lacks it."""
-        status, body = self.engine.request("GET", f"/images/{quote(name)}/json")
-        return None if status == 404 else str(json.loads(response_body_or_raise(status, body))["Id"])
+        try:
+            return self.engine.send(api.images.inspect(name)).id
+        except EngineApiError as error:
+            if error.status == HTTPStatus.NOT_FOUND:
+                return None
+            raise
 
     def load(self, archive: IO[bytes]) -> None:
         """Do what `docker load` does."""
         archive.seek(0)
-        self._transfer("/images/load?quiet=1", archive)
+        self._transfer(api.images.load(), archive)
 
     def register(self, document: bytes, tags: Sequence[str]) -> None:
         """Add an image by its configuration alone. That fails unless its layers are in the host's store."""
@@ -67,26 +72,20 @@ class HostImages:
                 raise ImageTransferFailed(last_line(done.stderr).removeprefix("Error response from daemon: "))
             lines = done.stdout.splitlines()
         else:
-            image = quote(str(parse_image_reference(name)))
-            lines = self._transfer(f"/images/create?fromImage={image}&platform={quote(platform)}")
+            lines = self._transfer(api.images.pull(str(parse_image_reference(name)), platform))
         if self.find_id(name) in catalogue.built_in_image_records():
             # The registry has failed, and a stand-in is not the user's system.
             reason = next((line for line in lines if "is not pulled" in line), "its registry has failed")
             if was_known:  # the pull has not added this name
                 raise ImageTransferFailed(reason)
-            self.engine.request_json("DELETE", f"/images/{quote(name)}")
+            self.engine.send(api.images.remove(name))
             raise ImageTransferFailed(
                 f"{reason}. To choose built-in images, set SHOAL_NODE_INTERNET=false and no registry_mirror"
             )
 
-    def _transfer(self, path: str, body: IO[bytes] | None = None) -> list[str]:
-        """Send a request that answers with a stream of progress, and return the lines of that."""
+    def _transfer(self, call: api.Call[list[str]], body: IO[bytes] | None = None) -> list[str]:
+        """Send a call that answers with a stream of progress, and return the lines of that."""
         try:
-            self.engine.stream_request("POST", path, answer := io.BytesIO(), body)
+            return self.engine.transfer(call, body)
         except EngineApiError as error:
             raise ImageTransferFailed(str(error)) from None
-        messages = [json.loads(line) for line in answer.getvalue().splitlines()]
-        for message in messages:
-            if "error" in message:
-                raise ImageTransferFailed(message["error"])
-        return [message.get("status", "") for message in messages]

@@ -5,7 +5,7 @@ from contextlib import closing
 from functools import partial
 
 from shoal.cluster.record import require_running_cluster
-from shoal.docker.api.client import EngineApiError
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.local_engines import (
     OPTION,
     VARIABLE,

@@ -4,16 +4,16 @@ Extra requests are not recorded, and extra writes come after the final reads. So
 """
 
 import asyncio
-import json
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from http import HTTPStatus
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.swarm_client import SwarmClient
-from shoal.docker.deployment.tracker import DockerClient, error_message, is_success_or_unchanged, ok
-from shoal.node.containers.health import health_check_from_config
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.play.checks.automatic.comeback import WATCH_S_MAX, ComebackCheck, ContainerState, Pending
 from shoal.play.checks.automatic.facts import Facts
@@ -122,23 +122,23 @@ class RecoveryProber:
             return ContainerState("exited" if is_abandoned else "restarting")
         if name not in docker.containers or docker.was_container_host_killed(name):
             return ContainerState("removed")
-        answer = await docker.send_container_request(name, "GET", "/json")
-        if answer.code == 404:
-            return ContainerState("removed")
-        if not ok(answer):
-            return ContainerState("", f"its host does not answer: {error_message(answer)}")
-        inspected = json.loads(answer.text)
-        state = inspected["State"]
-        if program.is_running != (state["Running"] and not state["Restarting"]):
-            return ContainerState("", f"it is {state['Status']}")  # it has changed since the facts were read
+        try:
+            inspected = await docker.inspect(name)
+        except EngineApiError as error:
+            if error.status == HTTPStatus.NOT_FOUND:
+                return ContainerState("removed")
+            return ContainerState("", f"its host does not answer: {error}")
+        state = inspected.state
+        if program.is_running != (state.running and not state.restarting):
+            return ContainerState("", f"it is {state.status}")  # it has changed since the facts were read
         # The health in `docker inspect` can be minutes out of date, so the check is run again.
-        check = health_check_from_config(inspected["Config"]) if state["Status"] == "running" else None
+        check = inspected.config.health_check() if state.status == "running" else None
         if check is None:
-            return ContainerState(state["Status"], state["Error"])
+            return ContainerState(state.status, state.error)
         result = await docker.execute(name, check.command, check.timeout_s, is_own=True)
         return ContainerState(
             health_failure=last_line(result.text)[:LENGTH_MAX] if result.code else "",
-            is_health_starting=state.get("Health", {}).get("Status") == "starting",
+            is_health_starting=state.health is not None and state.health.status == "starting",
         )
 
     async def try_failing_requests(
@@ -193,7 +193,11 @@ class RecoveryProber:
         is_stopped = any(fault.is_permanent and name in fault.targets for fault in facts.faults)
         if is_stopped or placed.node not in self.docker.ended_nodes:
             return False
-        return is_success_or_unchanged(await self.docker.change_state(name, "start"))
+        try:
+            await self.docker.change_state(name, "start")
+        except EngineApiError:
+            return False
+        return True
 
     async def try_workload(self, facts: Facts, workload: WorkloadRunner) -> list[CheckOutcome]:
         """Return the outcomes of a workload that has done its final reads.

@@ -15,7 +15,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from shoal.docker.deployment.tracker import DockerClient, ok
+from shoal.docker.deployment.tracker import DockerClient
 from shoal.trial.stage.plugins.inside.log import LOG_FILE, VARIABLE
 from shoal.trial.stage.plugins.reports import PluginReport, parse_report
 
@@ -94,8 +94,8 @@ class PluginLink:
             return self._variables(os.environ, self._folder)
         if container not in self._prepared:
             return {}
-        answer = await docker.send_container_request(container, "GET", "/json")
-        environment = json.loads(answer.text)["Config"]["Env"] if ok(answer) else None
+        shown = await docker.try_inspect(container)
+        environment = shown.config.env if shown else None
         return self.container_variables(environment or (), container)
 
     def _variables(self, earlier: Mapping[str, str], folder: str) -> dict[str, str]:

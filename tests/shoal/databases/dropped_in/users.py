@@ -10,6 +10,7 @@ import pytest
 from shoal.databases.catalog import strip_shell_notices
 from shoal.databases.credentials import Login
 from shoal.databases.processes import ports_to_try
+from shoal.docker.api.containers import Config
 from shoal.docker.compose.databases import DATA_FOLDERS, declares_server_port, system_of
 from shoal.engines.live.refusals import check_scenario_is_playable
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
@@ -119,7 +120,7 @@ def test_its_data_folder_is_found(monkeypatch):
 
 
 async def test_its_logins_are_found(monkeypatch):
-    settings = ServerSettings({"Env": ["TOY_SECRET=a", "TOY_CONFIGURATION=b"]}, AsyncMock())
+    settings = ServerSettings(Config(env=("TOY_SECRET=a", "TOY_CONFIGURATION=b")), AsyncMock())
     monkeypatch.setattr(logins, "read_server_settings", AsyncMock(return_value=settings))
     found = await logins.find_logins(SPEC, "db", Mock(found_passwords={}))
     assert found[:2] == [Login("kid", "a"), Login("parent", "b")]

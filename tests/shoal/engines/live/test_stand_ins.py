@@ -1,12 +1,12 @@
 """What a node reports of its own trouble reaches the verdict, and stops a Compose project."""
 
-import json
 from contextlib import closing
 from unittest.mock import AsyncMock, MagicMock
 
 import pytest
 
 from shoal.cluster.record import Cluster, NodeEntry
+from shoal.docker.api.containers import Config, Container
 from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from shoal.node.config import NodeConfig
@@ -17,7 +17,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.images.content import RegistryUnreachable, TemporaryRegistryFailure
 from shoal.node.images.transfers import ImageTransferManager
 from shoal.node.runtime import catalogue
-from shoal.testbed.interface import Outcome, Unsupported
+from shoal.testbed.interface import Unsupported
 
 
 @pytest.fixture
@@ -58,9 +58,9 @@ async def test_a_project_is_refused_while_the_image_of_an_earlier_failure_is_the
     await pull(cluster, TemporaryRegistryFailure("answers 429"))
 
     async def check(image_id):
-        shown = json.dumps({"Config": {"Image": "docker.io/library/alpine:3.22"}, "Image": image_id})
+        shown = Container(config=Config(image="docker.io/library/alpine:3.22"), image_id=image_id)
         docker, project = AsyncMock(), MagicMock()
-        docker.send_container_request.return_value, project._testbed.crash_logs = Outcome(200, shown), logs
+        docker.try_inspect.return_value, project._testbed.crash_logs = shown, logs
         await ComposeProjectRunner._reject_substituted_image(project, docker, "box", "node-1")
 
     with closing(NodeCrashLogScanner(cluster, is_new=False)) as logs:

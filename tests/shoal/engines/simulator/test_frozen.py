@@ -2,6 +2,7 @@
 
 import pytest
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.simulator.testbed import SimulatedTestbed
 from shoal.engines.simulator.transport import DATAGRAM_OVERHEAD_BYTES, SOCKET_BUFFER_BYTES
 from shoal.engines.simulator.world import World
@@ -133,8 +134,9 @@ def test_whoever_waits_for_a_node_that_goes_down_is_told() -> None:
         await testbed.restart_node("node-2")
         assert (await asked).code == -1
         await testbed.kill_node("node-2")
-        assert (await testbed.request("node-2", "GET", "/info")).text == "node-2 is down"
+        with pytest.raises(EngineApiError, match=r"^node-2 is down$"):
+            await testbed.request("node-2", "GET", "/info")
         await testbed.start("node-2")
-        assert (await testbed.request("node-2", "GET", "/info")).code == 200
+        assert (await testbed.request("node-2", "GET", "/info")).status == 200
 
     play(scenario, nodes=2)

@@ -7,6 +7,8 @@ import pytest
 from shoal.databases.catalog import SYSTEMS
 from shoal.databases.processes import ports_to_try
 from shoal.databases.session import MemberState
+from shoal.docker.api.call import typed
+from shoal.docker.api.containers import Container
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
 from shoal.play.ready_clients.data_places import data_places
 from shoal.play.ready_clients.primaries import PrimaryRecord
@@ -63,7 +65,7 @@ def test_the_ports_to_try_are_those_that_the_server_has_open(system, processes, 
     ],
 )
 def test_a_data_folder_is_where_the_server_writes(system, server, folder, storage):
-    (place,) = data_places(system, "db", container(server), INSPECTED, ("/kept",))
+    (place,) = data_places(system, "db", container(server), typed(INSPECTED, Container), ("/kept",))
     assert (place.folder, place.storage, place.misses_data_key) == (folder, storage, storage != "volume")
 
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import io
-import json
 import tarfile
 import time
 from dataclasses import astuple, dataclass, field
@@ -14,6 +13,8 @@ import msgspec
 import pytest
 
 from shoal.databases.session import AccessDenied, LoginUnusable, NotPrimary, Session
+from shoal.docker.api.containers import Config, Container
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.guest.messages import KernelStatus, Played
 from shoal.engines.guest.outcome import result_of
 from shoal.play.ready_clients import access, connection, preparation
@@ -22,6 +23,7 @@ from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.system.machine.timeouts import LoadAdjustedClock
 from shoal.system.masking.known import known_secrets
 from shoal.testbed.interface import StepFailed, Unsupported
+from shoal.testbed.response import Response
 from shoal.web.runs import RunRecording
 
 IN_FILE = "marmalade7"
@@ -59,17 +61,21 @@ class Cluster:
     def logins(self, system, *servers):
         return [astuple(login) for login in self.prepare(system, *servers).logins.values()]
 
-    async def send_container_request(self, name, _method, path):
-        if path == "/json":
-            config = {"Env": self.containers[name].variables.split(), "Cmd": self.containers[name].command}
-            return SimpleNamespace(code=200, text=json.dumps({"Config": config}))
+    async def inspect(self, name):
+        server = self.containers[name]
+        return Container(config=Config(env=server.variables.split(), cmd=server.command))
+
+    try_inspect = inspect
+
+    async def send_to_host_of(self, _name, call):
+        path = call.path
         member, archive = tarfile.TarInfo("pw"), io.BytesIO()
         member.size = len(IN_FILE) + 1
         if path.endswith("=/folder/pw"):
             member.type = tarfile.DIRTYPE
         with tarfile.open(fileobj=archive, mode="w") as packed:
             packed.addfile(member, io.BytesIO(f"{IN_FILE}\n".encode()))
-        return SimpleNamespace(code=200 if path.endswith("/pw") else 404, text=archive.getvalue().decode())
+        return call.result_of(Response(200 if path.endswith("/pw") else 404, archive.getvalue()))
 
     def connect(self, spec, name, login, *_):
         server = self.containers[name]
@@ -226,7 +232,7 @@ def test_only_a_server_that_never_serves_fails_the_run(cluster, monkeypatch, ser
 
 
 def test_settings_that_cannot_be_read_make_the_run_undecided(cluster):
-    cluster.send_container_request = AsyncMock(return_value=SimpleNamespace(code=500, text="{}"))
+    cluster.inspect = AsyncMock(side_effect=EngineApiError("no store", 500))
     with pytest.raises(StepFailed, match="the settings of n0 cannot be read") as raised:
         cluster.prepare("mysql", Server())
     assert raised.value.facts.is_unknown

@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
+from shoal.docker.api.errors import EngineApiError
 from shoal.engines.simulator import loop
 from shoal.node.tasks import TaskScope
 from shoal.play.workload import clients as workloads
@@ -134,13 +135,13 @@ def test_nothing_is_called_lost_while_all_clients_are_down_or_two_lead():
     assert (result.verdict.word, result.lost) == ("undecided", None)
 
 
-@pytest.mark.parametrize("code", [-1, 500])
+@pytest.mark.parametrize("code", [0, 500])
 def test_a_container_whose_host_does_not_answer_is_not_called_down(code):
     async def unanswered(*_):
-        return Outcome(code, "timed out")
+        raise EngineApiError("timed out", code)
 
     store = Store("set")
-    store.send_container_request = unanswered
+    store.inspect = unanswered
     result = run(store, ", settle: 2s", lambda: (store.down.add("bb"), store.items.clear()))
     assert (result.verdict.word, result.lost, result.notes) == ("undecided", None, ())
     assert "the final read does not succeed in bb" in result.sentence

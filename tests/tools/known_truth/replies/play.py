@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from unittest import mock
 
 from shoal.databases.credentials import Login
+from shoal.docker.api.containers import Container, State
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
 from shoal.play.checks.workload_history import judge_workload
@@ -94,8 +95,8 @@ class World:
     def was_container_host_killed(self, _name: str) -> bool:
         return False
 
-    async def send_container_request(self, *_request: str) -> object:
-        return SimpleNamespace(code=200, text='{"State": {"Running": true}}')
+    async def inspect(self, _name: str) -> Container:
+        return Container(state=State(running=True))
 
     def count_ended_faults(self) -> int:
         return int(self.case.place == "checkup" and hasattr(self, "workload") and self._is_warm())

@@ -1,11 +1,13 @@
 """Stands in for the hosts and clients of a run, so that a test can dictate each answer and its time."""
 
 import asyncio
-import json
 from itertools import chain, repeat
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from shoal.docker.api.call import typed
+from shoal.docker.api.containers import Container
+from shoal.docker.api.errors import EngineApiError
 from shoal.scenario.results.result import Sample, WatchAnswer
 from shoal.scenario.schema import model
 from shoal.system.machine import timeouts
@@ -49,14 +51,20 @@ def docker(status="running", code=200, health_code=None, health="healthy", error
     """Return a client whose host reports this state for every container."""
     state = {"Status": status, "Running": status != "exited", "Restarting": status == "restarting"}
     config = {} if health_code is None else {"Healthcheck": {"Test": ["CMD", "check"]}}
-    text = json.dumps({"State": state | {"Error": error, "Health": {"Status": health}}, "Config": config})
+    shown = {"State": state | {"Error": error, "Health": {"Status": health}}, "Config": config}
+
+    async def answer(*_):
+        if code != 200:
+            raise EngineApiError(f"HTTP {code}", code)
+        return typed(shown, Container)
+
     usual = {
         "containers": {name: SimpleNamespace(node="node-1") for name in ("web", "probe")},
         "living": {},
         "ended_nodes": {"node-1"},
         "was_container_host_killed": lambda _: False,
-        "send_container_request": returns(SimpleNamespace(code=code, text=text)),
-        "change_state": returns(SimpleNamespace(code=code)),
+        "inspect": answer,
+        "change_state": answer,
         "execute": returns(SimpleNamespace(code=health_code, text="output")),
     }
     return SimpleNamespace(**usual | fields)
