@@ -13,6 +13,7 @@ class ImageConfig(Document, frozen=True):
     """The defaults of an image for its containers."""
 
     user: str = ""
+    env: tuple[str, ...] | None = None
     entrypoint: tuple[str, ...] | None = None
     cmd: tuple[str, ...] | None = None
 

@@ -19,6 +19,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.call import typed
+from shoal.docker.api.containers import Container
+from shoal.docker.api.forwarding import json_of, request_for
 from shoal.docker.compose.placed import without_keys
 from shoal.docker.compose.replacement import create_request_body
 from shoal.node.api.http import Request, Response
@@ -26,7 +30,6 @@ from shoal.node.errors import Failed, NodeError, Unavailable
 from shoal.node.model.gaps import Gap
 from shoal.trial.docker_proxy.clients import STARTING_VERBS, STOPPING_VERBS, read_client
 from shoal.trial.docker_proxy.handles import Handle
-from shoal.trial.docker_proxy.hosts import json_of, new_request
 from shoal.trial.docker_proxy.state import EngineState
 
 GATE_FILE = "gate"
@@ -101,7 +104,7 @@ class ProjectChanger:
         """Start a container."""
 
         async def start() -> None:
-            await self._send(container, new_request("POST", f"/containers/{container}/start"))
+            await self._send(container, request_for(api.containers.start(container)))
             self._state.run.changes.down.discard(container)
 
         await self._change([container], start)
@@ -173,18 +176,18 @@ class ProjectChanger:
                 await self._empty_volume(name)
         finally:
             for name, body in bodies.items():
-                await self._send(name, new_request("POST", "/containers/create", body, name=name))
+                await self._send(name, request_for(api.containers.create(body, name)))
 
     async def _stop(self, container: str, request: Request) -> None:
-        path, began = f"/containers/{container}/json", time.monotonic()
-        state = (await self._send(container, new_request("GET", path)))["State"]
-        if state["Running"]:
+        began = time.monotonic()
+        state = typed(await self._inspect(container), Container).state
+        if state.running:
             self._note_down(container, began)
             await self._send(container, replace(request, pieces=None))
-            state = (await self._send(container, new_request("GET", path)))["State"]
+            state = typed(await self._inspect(container), Container).state
         for handle in self._state.run.handles.all:
             if handle.container == container and handle.status == "exited":
-                handle.exit_code = state["ExitCode"]
+                handle.exit_code = state.exit_code
 
     def _note_down(self, container: str, at: float) -> None:
         changes = self._state.run.changes
@@ -195,21 +198,24 @@ class ProjectChanger:
 
     async def _remove(self, container: str, *, keeps_anonymous_volumes: bool) -> dict[str, Any]:
         """Remove a container, and return the body of the request that creates it again."""
-        shown = await self._send(container, new_request("GET", f"/containers/{container}/json"))
+        shown = await self._inspect(container)
         body = create_request_body(shown)
         body["HostConfig"]["Mounts"] = _mounts_for_successor(shown, keeps_anonymous=keeps_anonymous_volumes)
         self._note_down(container, time.monotonic())
-        volumes = "0" if keeps_anonymous_volumes else "1"
-        await self._send(container, new_request("DELETE", f"/containers/{container}", force="1", v=volumes))
+        removal = api.containers.remove(container, force=True, volumes=not keeps_anonymous_volumes)
+        await self._send(container, request_for(removal))
         return body
 
     async def _empty_volume(self, name: str) -> None:
-        by_host = await self._hosts.get_from_all(f"/volumes/{name}")
+        by_host = await self._hosts.get_from_all(api.volumes.inspect(name))
         for host in by_host:
-            await self._send_to_host(host, new_request("DELETE", f"/volumes/{name}"))
+            await self._send_to_host(host, request_for(api.volumes.remove(name)))
         for host, shown in by_host.items():
-            body = {"Name": name, "Labels": shown["Labels"], "DriverOpts": shown["Options"]}
-            await self._send_to_host(host, new_request("POST", "/volumes/create", body))
+            await self._send_to_host(host, request_for(api.volumes.create(name, shown.labels, shown.options)))
+
+    async def _inspect(self, container: str) -> Any:
+        """Return the whole `docker inspect` of a container."""
+        return await self._send(container, request_for(api.containers.inspect(container)))
 
     async def _send(self, container: str, request: Request) -> Any:
         return await self._send_to_host(self._state.run.handles.hosts[container], request)

@@ -6,6 +6,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import json_of, with_body, with_query
 from shoal.docker.compose.names import PROJECT_LABEL, SERVICE_LABEL
 from shoal.node.api import filters
 from shoal.node.api.http import (
@@ -25,7 +27,6 @@ from shoal.trial.docker_proxy.clients import read_client
 from shoal.trial.docker_proxy.creation import ContainerCreator, environment_of_tests
 from shoal.trial.docker_proxy.events import EventRoutes
 from shoal.trial.docker_proxy.handles import NUMBER_LABEL, ONE_OFF_LABEL, is_of_shoal, new_id
-from shoal.trial.docker_proxy.hosts import json_of, with_body, with_query
 from shoal.trial.docker_proxy.resources import real_name, with_shown_networks
 from shoal.trial.docker_proxy.state import EngineState
 
@@ -219,8 +220,8 @@ class ContainerRoutes:
         command = None
         if handle and not body.get("Detach") and any(map(body.get, _STREAMS)):
             command = state.run.service_execs.begin(handle.service)
-            shown = await self._hosts.get(host, f"/containers/{handle.container}/json")
-            inherited = shown["Config"]["Env"] if shown else ()
+            shown = await self._hosts.get(host, api.containers.inspect(handle.container))
+            inherited = shown.config.env if shown else ()
             body["Env"] = environment_of_tests(
                 state, body.get("Env") or (), inherited or (), handle.container
             )

@@ -6,6 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from shoal.docker import api
 from shoal.docker.compose.binds import declares_no_data, is_path_of_machine, written_paths
 from shoal.docker.compose.names import SERVICE_LABEL, run_name
 from shoal.node.model.mount import DATA_LABEL
@@ -102,7 +103,8 @@ async def _as_compose_mount(state: EngineState, mount: Mount, own_socket: str) -
 async def _folder_of_volume(state: EngineState, mount: Mount) -> str:
     """Return the path that a volume with the option `bind` shows; "" for any other volume."""
     wanted = mount.get("VolumeOptions") or {}
-    shown = await state.hosts.get_from_all(f"/volumes/{real_name(state, 'volumes', mount['Source'])}")
+    name = real_name(state, "volumes", mount["Source"])
+    shown = await state.hosts.get_from_all(api.volumes.inspect(name).whole())
     options = next(iter(shown.values()), wanted.get("DriverConfig") or {}).get("Options") or {}
     if "bind" not in options.get("o", "").split(","):
         return ""

@@ -7,6 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import json_of, with_body
 from shoal.docker.compose.binds import is_path_of_machine, path_in_copies
 from shoal.docker.compose.host_services import HOST_SHM_BYTES
 from shoal.docker.compose.names import SERVICE_LABEL
@@ -16,7 +18,6 @@ from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.node.model.mount import SOCKET
 from shoal.testbed.interface import Unsupported
 from shoal.trial.docker_proxy.copied_mounts import as_engine_mount, mounts_of_copies
-from shoal.trial.docker_proxy.hosts import json_of, with_body
 from shoal.trial.docker_proxy.images import ImageRoutes
 from shoal.trial.docker_proxy.resources import key_of, real_name
 from shoal.trial.docker_proxy.state import EngineState
@@ -63,9 +64,9 @@ class ContainerCreator:
         image = body.get("Image", "")
         host = await self._choose_host(places, service, await self._images.holders_of(image))
         await self._images.bring_to(host, image)
-        shown = await state.hosts.get(host, f"/images/{image}/json") or {}
-        inherited = (shown.get("Config") or {}).get("Env") or ()
-        body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited)
+        shown = await state.hosts.get(host, api.images.inspect(image))
+        inherited = shown.config.env if shown else ()
+        body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited or ())
         options["Mounts"] = [*options["Mounts"], *copied_binds, *state.settings.mounts]
         if options.get("IpcMode") == "host":
             options |= {"IpcMode": "", "ShmSize": HOST_SHM_BYTES}
@@ -126,7 +127,7 @@ class ContainerCreator:
         for mount in options["Mounts"]:
             if mount.get("Source"):
                 mount["Source"] = translated(mount["Source"])
-        volumes = [await state.hosts.get_from_all(f"/volumes/{name}") for name in names]
+        volumes = [await state.hosts.get_from_all(api.volumes.inspect(name).whole()) for name in names]
         declared = (
             ((mount.get("VolumeOptions") or {}).get("DriverConfig") or {}) for mount in options["Mounts"]
         )
@@ -166,7 +167,7 @@ class ContainerCreator:
             if handle := self._state.run.handles.find(term):
                 places.append({handle.host})
                 return handle.container
-            if hosts := await self._state.hosts.get_from_all(f"/containers/{term}/json"):
+            if hosts := await self._state.hosts.get_from_all(api.containers.inspect(term)):
                 places.append(set(hosts))
             return term
 

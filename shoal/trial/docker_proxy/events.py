@@ -6,6 +6,7 @@ import json
 import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 
+from shoal.docker.api.forwarding import with_query
 from shoal.docker.compose.names import CLIENT, NAME, PROJECT_LABEL
 from shoal.node.api import filters
 from shoal.node.api.docker_json.system import render_event
@@ -15,7 +16,6 @@ from shoal.node.api.select import event_matches
 from shoal.node.errors import Unavailable
 from shoal.node.model.event import EngineEvent
 from shoal.trial.docker_proxy.handles import ONE_OFF_LABEL, Handle
-from shoal.trial.docker_proxy.hosts import with_query
 from shoal.trial.docker_proxy.state import EngineState
 
 BACKLOG_MAX = 10_000

@@ -10,6 +10,8 @@ from dataclasses import replace
 from typing import IO
 from urllib.parse import urlencode
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import request_for
 from shoal.docker.compose.names import image_of
 from shoal.engines.live.images.imitations import stand_in_for
 from shoal.engines.live.images.wanted import WantedImage
@@ -27,7 +29,6 @@ from shoal.node.model.gaps import Gap
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.testbed.interface import Unsupported
-from shoal.trial.docker_proxy.hosts import new_request
 from shoal.trial.docker_proxy.state import EngineState
 
 REMEMBERED_MAX = 1000
@@ -59,8 +60,8 @@ class ImageRoutes:
 
     async def _find(self, name: str) -> dict[str, str]:
         ids = {
-            host: shown["Id"]
-            for host, shown in (await self._hosts.get_from_all(f"/images/{name}/json")).items()
+            host: shown.id
+            for host, shown in (await self._hosts.get_from_all(api.images.inspect(name))).items()
         }
         # Each host has a built-in image for some names. An original on another host goes before it.
         originals = {host: one for host, one in ids.items() if one not in catalogue.built_in_image_records()}
@@ -71,9 +72,9 @@ class ImageRoutes:
         holders = await self.holders_of(name)
         if not holders or host in holders:
             return
-        saved = await self._hosts.send(next(iter(holders)), new_request("GET", f"/images/{name}/get"))
+        saved = await self._hosts.send(next(iter(holders)), request_for(api.images.save(name)))
         if isinstance(saved, StreamingResponse):
-            loading = replace(new_request("POST", "/images/load", quiet="1"), pieces=saved.pieces)
+            loading = replace(request_for(api.images.load()), pieces=saved.pieces)
             await _wait_for_end(await self._hosts.send(host, loading))
         if host not in await self._find(name):
             raise Failed(f"the image {name} cannot be copied to the emulated host {host}")
@@ -138,9 +139,7 @@ class ImageRoutes:
             for host, identity in holders.items():
                 for reference in map(parse_image_reference, tags):
                     repository, _, tag = str(reference).rpartition(":")
-                    await self._hosts.send(
-                        host, new_request("POST", f"/images/{identity}/tag", repo=repository, tag=tag)
-                    )
+                    await self._hosts.send(host, request_for(api.images.tag(identity, repository, tag)))
             identity = next(iter(holders.values()))
             if request.query_bool("q"):
                 return _progress({"stream": f"{identity}\n"})

@@ -3,6 +3,8 @@
 import asyncio
 from dataclasses import replace
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import request_for
 from shoal.docker.compose.idle import may_end
 from shoal.node.api import filters
 from shoal.node.api.http import Answer, Request, Response, json_response
@@ -12,7 +14,6 @@ from shoal.trial.docker_proxy.changes import ProjectChanger
 from shoal.trial.docker_proxy.clients import STOPPING_VERBS, Client, read_client
 from shoal.trial.docker_proxy.events import EventRoutes
 from shoal.trial.docker_proxy.handles import Handle
-from shoal.trial.docker_proxy.hosts import new_request
 from shoal.trial.docker_proxy.state import EngineState
 
 _SIGKILL = ("", "KILL", "9")
@@ -66,12 +67,12 @@ class LifecycleRoutes:
     async def _start_if_failed(self, handle: Handle) -> int | None:
         """Start a service that has failed before any fault. Return the exit code of one that stays ended."""
         state, declarations = self._state, self._state.settings.declarations
-        real = await self._hosts.get(handle.host, f"/containers/{handle.container}/json")
+        real = await self._hosts.get(handle.host, api.containers.inspect(handle.container).whole())
         if real is None or (shown := state.hiding_faults(handle.container, real["State"]))["Running"]:
             return None
         # It may have lacked what the tests prepare. A job that they have repeated may have met a fault.
         if shown["ExitCode"] and (state.first_fault_at is None or handle.container in state.jobs):
-            await self._hosts.send(handle.host, new_request("POST", f"/containers/{handle.container}/start"))
+            await self._hosts.send(handle.host, request_for(api.containers.start(handle.container)))
             return None
         if not declarations.is_fixed and may_end(declarations.latest.model, handle.service):
             declarations.leave_to_tests(handle.service)
@@ -127,8 +128,8 @@ class LifecycleRoutes:
         if handle is None:
             return await self._hosts.send(host, request)
         if handle.status == "running" and not request.query_bool("force"):
-            real = await self._hosts.get(host, f"/containers/{handle.container}/json")
-            if real and real["State"]["Running"]:
+            real = await self._hosts.get(host, api.containers.inspect(handle.container))
+            if real and real.state.running:
                 raise Conflict(f'cannot remove container "{handle.name}": container is running')
         await self._remove(handle, request)
         return Response(204)
@@ -136,7 +137,7 @@ class LifecycleRoutes:
     async def _remove(self, handle: Handle, request: Request) -> None:
         run, client = self._state.run, read_client(request.client_pid)
         kill = replace(
-            new_request("POST", f"/containers/{handle.container}/kill"), client_pid=request.client_pid
+            request_for(api.containers.change_state(handle.container, "kill")), client_pid=request.client_pid
         )
         await self._stop(handle, kill)
         has_successor = run.handles.has_successor(handle)

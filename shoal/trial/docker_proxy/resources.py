@@ -5,12 +5,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Literal
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import json_of, with_body, with_query
 from shoal.docker.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.node.api import filters
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
 from shoal.node.errors import Conflict, NotFound
-from shoal.trial.docker_proxy.hosts import json_of, with_body, with_query
 from shoal.trial.docker_proxy.state import EngineState
 
 type Kind = Literal["networks", "volumes"]
@@ -74,8 +75,9 @@ class ResourceRoutes:
 
     async def _find(self, kind: Kind, term: str) -> tuple[str, dict[str, Any]]:
         """Return a host that has a network or volume, and its JSON there. Raises NotFound."""
-        path = f"/{kind}/{real_name(self._state, kind, term)}"
-        for host, real in (await self._hosts.get_from_all(path)).items():
+        name = real_name(self._state, kind, term)
+        call = api.networks.inspect(name).whole() if kind == "networks" else api.volumes.inspect(name).whole()
+        for host, real in (await self._hosts.get_from_all(call)).items():
             return host, real
         raise NotFound(f"network {term} not found" if kind == "networks" else f"get {term}: no such volume")
 
@@ -118,7 +120,7 @@ class ResourceRoutes:
     async def _members_of(self, network: str) -> dict[str, Any]:
         """Return the endpoints of the running handles and of the tests' own containers, by container id."""
         run, members = self._state.run, {}
-        for real in (await self._hosts.get_from_all(f"/networks/{network}")).values():
+        for real in (await self._hosts.get_from_all(api.networks.inspect(network).whole())).values():
             for identity, endpoint in (real.get("Containers") or {}).items():
                 if identity in run.containers:
                     members[identity] = endpoint
@@ -185,7 +187,7 @@ class ResourceRoutes:
             if is_replaced or state.settings.declarations.wanted:
                 return Response(200)  # Compose connects a new container to its further networks
             raise state.refusal(f"{verb} {handle.service}", "only Shoal's experiments change the project")
-        for host in await self._hosts.get_from_all(f"/containers/{container}/json"):
+        for host in await self._hosts.get_from_all(api.containers.inspect(container)):
             path = f"/networks/{network['Name']}/{verb}"
             return await self._hosts.send(host, with_body(replace(request, path=path), body))
         raise NotFound(f"No such container: {container}")

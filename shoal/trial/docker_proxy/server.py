@@ -3,11 +3,14 @@
 import asyncio
 import os
 import signal
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager, nullcontext, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import Hosts, request_for
 from shoal.node.api.app import ENGINE_HEADERS, error_response, strip_version_prefix
 from shoal.node.api.http import Answer, HijackResponse, Request, json_response
 from shoal.node.api.router import Router, collect_declared_routes, route
@@ -19,7 +22,6 @@ from shoal.trial.docker_proxy.containers import ContainerRoutes
 from shoal.trial.docker_proxy.creation import ContainerCreator
 from shoal.trial.docker_proxy.events import EventRoutes
 from shoal.trial.docker_proxy.handles import Handles
-from shoal.trial.docker_proxy.hosts import Hosts, new_request
 from shoal.trial.docker_proxy.images import ImageRoutes
 from shoal.trial.docker_proxy.lifecycle import LifecycleRoutes
 from shoal.trial.docker_proxy.resources import ResourceRoutes
@@ -86,17 +88,18 @@ class ProjectEngine:
     async def set_paused(self, *, is_paused: bool) -> None:
         """Stop or continue the tests that run in containers."""
         await self._signal_execs(signal.SIGSTOP if is_paused else signal.SIGCONT)
-        await self._send_to_own_containers("POST", "/pause" if is_paused else "/unpause")
+        action: api.containers.Action = "pause" if is_paused else "unpause"
+        await self._send_to_own_containers(partial(api.containers.change_state, action=action))
 
     async def end_run(self) -> None:
         """End the containers and execs of a run of the tests, and show the next run a running project."""
         state = self.state
         await self._signal_execs(signal.SIGKILL)
         await self._end_orphans_of_execs()
-        await self._send_to_own_containers("DELETE", "", force="1", v="1")
+        await self._send_to_own_containers(partial(api.containers.remove, force=True, volumes=True))
         for network in state.run.networks:
             with suppress(Unavailable):
-                await state.hosts.send(state.home, new_request("DELETE", f"/networks/{network}"))
+                await state.hosts.send(state.home, request_for(api.networks.remove(network)))
         await self.changer.finish_removals()
         async with self.changer.at_rest():
             state.run.is_over.set()
@@ -107,11 +110,11 @@ class ProjectEngine:
         run, hosts = self.state.run, self.state.hosts
         if not (run.changes.waiting_stops and run.execs):
             return
-        execs = [await hosts.get(host, f"/exec/{identity}/json") for identity, host in run.execs.items()]
-        detached = {shown["Pid"] for shown in execs if shown and shown["Running"]} - {0}
+        execs = [await hosts.get(host, api.execs.inspect(identity)) for identity, host in run.execs.items()]
+        detached = {shown.pid for shown in execs if shown and shown.running} - {0}
         for container in run.changes.waiting_stops:
-            if top := await hosts.get(run.handles.hosts[container], f"/containers/{container}/top"):
-                for process in (int(row[top["Titles"].index("PID")]) for row in top["Processes"]):
+            if top := await hosts.get(run.handles.hosts[container], api.containers.top(container)):
+                for process in (int(row[top.titles.index("PID")]) for row in top.processes or ()):
                     with suppress(OSError):  # it has just ended
                         if os.getsid(process) in detached or _is_of_tests(process):
                             os.kill(process, signal.SIGKILL)
@@ -119,17 +122,15 @@ class ProjectEngine:
     async def _signal_execs(self, number: int) -> None:
         run = self.state.run
         for identity in list(run.service_execs.by_id):
-            shown = await self.state.hosts.get(run.execs[identity], f"/exec/{identity}/json")
-            if shown and shown["Running"] and shown["Pid"]:
+            shown = await self.state.hosts.get(run.execs[identity], api.execs.inspect(identity))
+            if shown and shown.running and shown.pid:
                 with suppress(ProcessLookupError):  # it has just ended
-                    os.killpg(shown["Pid"], number)  # an exec leads a session of its own
+                    os.killpg(shown.pid, number)  # an exec leads a session of its own
 
-    async def _send_to_own_containers(self, method: str, verb: str, **query: str) -> None:
+    async def _send_to_own_containers(self, call_for: Callable[[str], api.Call[None]]) -> None:
         async def send(identity: str, host: str) -> None:
             with suppress(Unavailable):  # the container has ended with its host
-                await self.state.hosts.send(
-                    host, new_request(method, f"/containers/{identity}{verb}", **query)
-                )
+                await self.state.hosts.send(host, request_for(call_for(identity)))
 
         await asyncio.gather(*(send(*placed) for placed in self.state.run.containers.items()))
 

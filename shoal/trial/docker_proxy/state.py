@@ -11,6 +11,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from shoal.docker import api
+from shoal.docker.api.forwarding import Hosts
 from shoal.docker.compose.names import PROJECT_LABEL
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.compose.private_copies import PrivateCopies
@@ -22,7 +24,6 @@ from shoal.node.model.gaps import Gap
 from shoal.trial.docker_proxy.declaration import Declarations
 from shoal.trial.docker_proxy.execs import ServiceExecs
 from shoal.trial.docker_proxy.handles import Handle, Handles, is_of_shoal
-from shoal.trial.docker_proxy.hosts import Hosts
 
 NOTES_MAX = 20
 """Notes go into the result, and a script can cause one with each command. Further ones are left out."""
@@ -197,8 +198,8 @@ class EngineState:
             return handle, handle.host, replace(request, path=path)
         if host := self.run.containers.get(term):
             return None, host, request
-        for host, shown in (await self.hosts.get_from_all(f"/containers/{term}/json")).items():
-            if not is_of_shoal(shown["Name"], shown["Config"]["Labels"]):
+        for host, shown in (await self.hosts.get_from_all(api.containers.inspect(term))).items():
+            if not is_of_shoal(shown.slashed_name, shown.config.labels):
                 return None, host, request
         raise errors.NotFound(f"No such container: {term}")
 

@@ -1,4 +1,4 @@
-"""Sends Engine API requests to the hosts of a cluster, and passes their answers on."""
+"""Passes the requests that a proxy gets on to the hosts, and their answers back, as they come."""
 
 import asyncio
 import contextlib
@@ -15,6 +15,7 @@ from urllib.parse import quote, urlencode
 import aiohttp
 from yarl import URL
 
+from shoal.docker.api.call import Call
 from shoal.node.api.http import (
     JSON_TYPE,
     RAW_STREAM,
@@ -32,9 +33,9 @@ READ_BYTES = 1 << 16
 _OF_ONE_CONNECTION = ("connection", "content-length", "date", "host", "transfer-encoding", "expect")
 
 
-def new_request(method: str, path: str, body: object = None, **query: str) -> Request:
-    """Return a request of Shoal's own."""
-    return with_body(with_query(Request(method, path, {}, {}), **query), body)
+def request_for(call: Call[Any]) -> Request:
+    """Return a call of Shoal's own as a request like those of the proxy's clients."""
+    return with_body(Request.from_request_target(call.method, call.path, {}, b""), call.body)
 
 
 def with_query(request: Request, **values: str) -> Request:
@@ -94,15 +95,17 @@ class Hosts:
         except (aiohttp.ClientError, OSError) as error:
             raise Unavailable(f"the emulated host {host} does not answer: {error}") from None
 
-    async def get(self, host: str, path: str, **query: str) -> Any:
-        """Return the JSON at a path; None if the host lacks it, or is down."""
+    async def get[Result](self, host: str, call: Call[Result]) -> Result | None:
+        """Return the result of a call that shows an object; None if the host lacks it, or is down."""
         with contextlib.suppress(Unavailable):
-            return json_of(await self.send(host, new_request("GET", path, **query)))
+            answer = await self.send(host, request_for(call))
+            if isinstance(answer, Response) and answer.status < 300 and answer.body:
+                return call.decode(answer.body)
         return None
 
-    async def get_from_all(self, path: str, **query: str) -> dict[str, Any]:
-        """Return the JSON at a path, from each host that has it."""
-        found = await asyncio.gather(*(self.get(host, path, **query) for host in self.sockets))
+    async def get_from_all[Result](self, call: Call[Result]) -> dict[str, Result]:
+        """Return the result of a call that shows an object, from each host that has it."""
+        found = await asyncio.gather(*(self.get(host, call) for host in self.sockets))
         return {host: shown for host, shown in zip(self.sockets, found, strict=True) if shown is not None}
 
     async def list_on_all(self, request: Request) -> list[Any]:
