@@ -23,7 +23,7 @@ from shoal.play.survey.derivation import derive_scenario, describe_survey
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
-from shoal.scenario.results.result import INTERRUPTED, Result
+from shoal.scenario.results.result import Result
 from shoal.scenario.results.survey import Survey
 from shoal.scenario.schema.model import Scenario
 from shoal.system.advice.suggestions import suggested_command
@@ -114,7 +114,7 @@ class ProjectSurvey:
         result = self._result
         assert result is not None, "the survey has ended"
         if is_interrupted:
-            result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
+            result = result.as_interrupted()
         return scenario_report(self._bare_scenario, result, lambda _: self._command(self.verb), None, None)
 
     @property

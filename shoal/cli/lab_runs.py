@@ -2,7 +2,7 @@
 
 import dataclasses
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -16,7 +16,9 @@ from shoal.cli.grades import convert_lab_errors, print_grade
 from shoal.cli.image_replays import replay_check_of_image
 from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import TIME
+from shoal.cli.search_options import create_driver
 from shoal.cli.terminal import set_status_line
+from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.schedules.schedule import parse_schedule
 from shoal.course.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
 from shoal.course.maelstrom.steps import search_step_of
@@ -29,16 +31,16 @@ lazy from shoal.course.checks.program_checks import (
 lazy from shoal.course.checks.student_program import jail_limits
 lazy from shoal.course.generated_files import write_generated_files
 lazy from shoal.course.grading import grade
-lazy from shoal.course.maelstrom import shrink as shrinking
 lazy from shoal.course.maelstrom.diagram import RunSequenceDiagram
 lazy from shoal.course.maelstrom.page import maelstrom_report_html
 lazy from shoal.course.maelstrom.real_time_gaps import dropped_in_real_time
 lazy from shoal.course.maelstrom.result import Result, report_lines
 lazy from shoal.course.maelstrom.run import MaelstromRunCallbacks
+lazy from shoal.course.maelstrom.seed_player import MaelstromPlayer
 lazy from shoal.course.maelstrom.shrink import Play
-lazy from shoal.course.maelstrom.transcript import RecordedRun
 lazy from shoal.course.students import PROGRAMS
 lazy from shoal.course.workplace import StudentLabFolder
+lazy from shoal.engines.search.driver import SearchRequest
 lazy from shoal.scenario.results.gaps import verdict_despite
 lazy from shoal.system.advice.borrowed_packages import describe_borrowed_packages
 
@@ -159,7 +161,7 @@ def replay(
     shoal lab replay partition --until 3.5s
     """
     given = {f"--{name.replace('_', '-')}": str(value) for name, value in sizes.items() if value is not None}
-    notes = []
+    interrupt = None
     with convert_lab_errors("playing"):
         if (place := lab_folder_to_run()).parsed_lab.submission:
             if given or until is not None or shrink is not None:
@@ -172,21 +174,41 @@ def replay(
             )
         with _prepare_run(place, run, seed, "", number) as chosen:
             settings = _apply_schedule(_apply_workload_options(chosen.settings, sizes), sizes["schedule"])
-            played = RecordedRun.play_and_record(partial(chosen.play, settings, chosen.seed))
-            shrinks = not (given or as_json or until is not None) if shrink is None else shrink
-            if shrinks and played.result.mistakes and settings.time_limit_s:
-                shrunk = shrinking.shrink(settings, played, chosen.play, (), set_status_line)
-                settings, played, given = shrunk.settings, shrunk.played, given | shrunk.changed
-                hint = " --no-shrink shows the whole run." if shrunk.changed else ""
-                notes.append(shrunk.sentence + hint)
-        result, diagram = played.result, RunSequenceDiagram(settings, played, until)
-        again = suggested_command(" ".join([chosen.words, *map(shlex.join, given.items())]))
+            if shrink is None:
+                shrink = not (given or as_json or until is not None)
+
+            def command_for(_seed: int, changed: Mapping[str, str]) -> str:
+                options = {**given, **changed}
+                return suggested_command(" ".join([chosen.words, *map(shlex.join, options.items())]))
+
+            player = MaelstromPlayer(settings, chosen.program, chosen.play, command_for, set_status_line)
+            request = SearchRequest([chosen.seed], shrinks=shrink and bool(settings.time_limit_s))
+            driver = create_driver(player, request, err=True)
+            try:
+                driver.run()
+            except KeyboardInterrupt as error:
+                if driver.worst is None:
+                    raise
+                interrupt = error  # it has ended the shrinking, so the whole run is shown
+        shown = player.as_shown(driver.run_to_report(is_interrupted=False), driver.smaller)
+        result, diagram = shown.played.result, RunSequenceDiagram(shown.settings, shown.played, until)
+        again = player.replay_command(result, shown.changed)
+        hint = " --no-shrink shows the whole run." if shown.changed else ""
+        notes = [shown.sentence + hint] if shown.sentence else []
         page = maelstrom_report_html(result, diagram, again, notes)
         for kept in write_generated_files(Path(), {"replay.html": page.encode()}):
             click.echo(f"Your version of replay.html is now {kept}.", err=True)
     if as_json:
         print_json({**result.verdict.as_json(), **_replay_result_as_json(result, diagram), "again": again})
-        return
+    else:
+        if notes and (given or shown.changed):
+            notes.append(f"Play it again: {again}")
+        _print_replay(result, diagram, notes)
+    if interrupt:
+        raise interrupt
+
+
+def _print_replay(result: Result, diagram: RunSequenceDiagram, notes: list[str]) -> None:
     undecided = [f"undecided: {reason}" for reason in result.undecided]
     verdict = [*(mistake.sentence for mistake in result.mistakes), *undecided]
     click.echo(
@@ -195,8 +217,6 @@ def replay(
         )
     )
     if notes:
-        if given:
-            notes.append(f"Play it again: {again}")
         click.echo("\n".join(["", *notes]))
     print_next_step("xdg-open replay.html", "it has the other lines too; --until shows earlier ones here")
 
@@ -259,6 +279,7 @@ class PreparedLabRun:
     settings: Settings
     seed: int
     """The seed with which this run is played."""
+    program: ProgramInvocation
     play: _Play
 
 
@@ -294,4 +315,4 @@ def _prepare_run(
             gaps = () if choice.language else dropped_in_real_time(settings)
             return replace(result, title=title, verdict=verdict_despite(gaps, result.verdict))
 
-        yield PreparedLabRun(words, settings, try_seed, play)
+        yield PreparedLabRun(words, settings, try_seed, choice, play)

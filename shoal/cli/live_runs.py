@@ -2,8 +2,9 @@
 
 import shlex
 from collections.abc import AsyncIterator, Callable, Generator, Sequence
+from concurrent.futures import Executor
 from contextlib import AsyncExitStack, asynccontextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
@@ -11,7 +12,7 @@ import click
 
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
-from shoal.cli.search_options import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import create_driver
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
@@ -20,12 +21,10 @@ from shoal.engines.live.folder_copies import copy_data_folders
 from shoal.engines.live.play import play
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.search.detours import play_past_accepted_failures, with_detour
-from shoal.engines.search.seeds import SeedSearch
+from shoal.engines.search.driver import PlayedRun, SearchRequest, SeedPlayer
 from shoal.play.faults.chaos import depends_on_seed, generate_scenario_for_seed
-from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
-from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
-from shoal.scenario.results.result import INTERRUPTED, Result
+from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.system.advice.suggestions import suggested_command
@@ -33,64 +32,56 @@ lazy from shoal.trial.entry import play_finding
 lazy from shoal.web.runs import RunRecording, record_live_cluster
 
 type _RunRecording = RunRecording  # named directly in a dataclass, it would be imported at once
+type _LiveRun = PlayedRun[Result, RunRecording]
 
 
-@dataclass(slots=True, kw_only=True)
-class LiveScenarioRunner:
-    """Plays a scenario with ``seed``, or with the seeds of ``request`` (a ReportingCommand).
+@dataclass(kw_only=True)
+class LivePlayer(SeedPlayer[Result, _RunRecording]):
+    """Plays a scenario on live clusters, and reports on it (a ReportingCommand).
 
-    ``cluster`` is the name of a running cluster. If it is empty, each run starts a new cluster.
+    ``cluster`` is the name of a running cluster. If it is empty, each run starts a new cluster. A live run
+    cannot be reproduced, so every run is recorded, and none is confirmed or shrunk.
     """
 
     file: Path
     scenario: Scenario
-    seed: int
-    request: SeedSearchRequest | None
+    request: SearchRequest
     writer: ResultWriter
     cluster: str
     python: str
     allows_local: bool
     local_images: bool
-    accepted_ids: Sequence[str] = ()
+    accept_options: Sequence[str] = ()
     gaps_of: GapsOfRun = no_gaps
     _assignments: Sequence[str] = ()
-    _search: SeedSearch[Result] | None = None
-    _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
-    """All runs, including a run that was interrupted."""
-    _recording: _RunRecording | None = None
-    """The recording of the worst run. A live run cannot be reproduced, so every run is recorded."""
+    _cut_short: _LiveRun | None = None
+
+    def __post_init__(self) -> None:
+        self.accepted_ids = self.scenario.accept
+        self._driver = create_driver(self, self.request, err=self.writer.as_json)
 
     def run(self) -> None:
         """Play the scenario. Raises Unsupported if it cannot run on this cluster."""
         if self.scenario.compose:
             self._assignments = project_env_var_assignments(self.scenario.compose_files)
-        if self.request is None:
-            self._play_seed(self.seed, shows_events=not self.writer.as_json)
-        else:
-            self._search = self.request.new_search(self.scenario.accept)
-            runs = self._play_seeds(self.request.seeds)
-            search_for_failures(self._search, runs, self._replay_command, err=self.writer.as_json)
+        self._driver.run()
 
     def report(self, *, is_interrupted: bool) -> Report:
         """Return the report of the worst run so far."""
-        result = Result(title=self.scenario.title, world="live", seed=self.seed).with_further_outcome(
-            RUN_IS_COMPLETE.judged(INTERRUPTED)
-        )
-        if self._runs.counts:
-            result = self._runs.worst_run
-        if is_interrupted:
-            result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
+        worst = self._driver.run_to_report(is_interrupted=is_interrupted)
+        result = worst.result
         as_played = generate_scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
-        return scenario_report(as_played, result, self._replay_command, self._recording, self._search)
+        return scenario_report(as_played, result, self.replay_command, worst.record, self._driver.search)
 
-    def _play_seeds(self, seeds: Sequence[int]) -> Generator[Result]:
+    def play_seeds(self, seeds: Sequence[int], machines: Executor | None) -> Generator[_LiveRun]:
         ignored_interrupts.clear()
         for seed in seeds:
             if ignored_interrupts:
                 raise KeyboardInterrupt
-            yield self._play_seed(seed, shows_events=False)
+            yield self.play(seed)
 
-    def _play_seed(self, seed: int, *, shows_events: bool) -> Result:
+    def play(self, seed: int) -> _LiveRun:
+        shows_events = self.request.limits is None and not self.writer.as_json
         starting = ClusterStartProgress()
         recording: RunRecording | None = None
 
@@ -117,12 +108,10 @@ class LiveScenarioRunner:
                         stack.enter_context(copy_data_folders(testbed, recording.copies))
                 yield
 
-        def count(result: Result) -> None:
-            self._runs.count_run(result)
-            if self._runs.worst_run is result:
-                self._recording = recording
+        def keep_partial(result: Result) -> None:
+            self._cut_short = PlayedRun(result, recording)
 
-        player: Callable[..., Result] = partial(play, seed=seed, beside=record, on_interrupt=count)
+        player: Callable[..., Result] = partial(play, seed=seed, beside=record, on_interrupt=keep_partial)
         if self.scenario.finding is not None:
             player = play_finding
 
@@ -140,16 +129,18 @@ class LiveScenarioRunner:
             )
 
         result = play_past_accepted_failures(play_once, self.scenario)
-        result = with_gaps(result, self.gaps_of(result))
-        count(result)
-        return result
+        return PlayedRun(with_gaps(result, self.gaps_of(result)), recording)
 
-    def _replay_command(self, result: Result) -> str:
+    def unfinished_run(self, seed: int) -> _LiveRun:
+        not_begun = Result(title=self.scenario.title, world="live", seed=seed)
+        return self._cut_short or PlayedRun(not_begun.as_interrupted())
+
+    def replay_command(self, result: Result) -> str:
         """Return the `shoal play` command line that runs the scenario again with the seed of ``result``."""
         seed = str(result.seed) if result.seed or depends_on_seed(self.scenario) else ""
         given = {"--name": self.cluster, "--seed": seed, "--python": self.python}
         words = [word for option, value in given.items() if value for word in (option, value)]
-        for accepted in self.accepted_ids:
+        for accepted in self.accept_options:
             words += ["--accept", accepted]
         if self.allows_local:
             words.append("--allow-local")

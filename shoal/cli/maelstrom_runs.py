@@ -2,8 +2,9 @@
 
 from collections import Counter
 from collections.abc import Generator, Mapping, Sequence
+from concurrent.futures import Executor
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
@@ -12,188 +13,158 @@ import click
 import msgspec
 
 from shoal.cli.results import Report, ResultWriter
-from shoal.cli.search_options import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import create_driver
 from shoal.cli.terminal import StatusLine
 from shoal.course.maelstrom.diagram import RunSequenceDiagram
 from shoal.course.maelstrom.junit import results_as_junit
 from shoal.course.maelstrom.messages import Message, encode_message
-from shoal.course.maelstrom.play import check_failure_reproduces, must_run_in_real_time, play
+from shoal.course.maelstrom.play import check_failure_reproduces, play
 from shoal.course.maelstrom.programs.choose import ProgramInvocation
-from shoal.course.maelstrom.result import REAL, VIRTUAL, Result, report_lines
-from shoal.course.maelstrom.run import MaelstromRunCallbacks
+from shoal.course.maelstrom.result import Result, report_lines
+from shoal.course.maelstrom.run import QUIET, MaelstromRunCallbacks
+from shoal.course.maelstrom.seed_player import MaelstromPlayedRun, MaelstromPlayer
 from shoal.course.maelstrom.settings import Settings
-from shoal.course.maelstrom.shrink import ShrinkResult, shrink
-from shoal.course.maelstrom.transcript import RecordedRun
-from shoal.engines.search.pools.process_pool import play_seeds
-from shoal.engines.search.seeds import SeedSearch
-from shoal.report.seeds import VerdictTally
-from shoal.scenario.results.result import INTERRUPTED
+from shoal.course.maelstrom.shrink import ShrinkResult
+from shoal.engines.search.driver import PlayedRun, SearchRequest
+from shoal.engines.search.pools.process_pool import play_seeds, play_seeds_on_dask
 from shoal.system.advice.suggestions import shoal_executable
 from shoal.system.masking.known import known_secrets
+lazy from shoal.course.maelstrom.dask_job import DaskJob
 lazy from shoal.course.maelstrom.folder import write_run_folder
 lazy from shoal.course.maelstrom.page import maelstrom_report_html
 
-OMITTED_FROM_REPLAY = ("--seed", "--seeds", "--test-count", "--report", "--keep", "--junit", "--budget")
+OMITTED_FROM_REPLAY = (
+    "--seed",
+    "--seeds",
+    "--test-count",
+    "--report",
+    "--keep",
+    "--junit",
+    "--budget",
+    "--on",
+)
 """Options that are removed, with their values, from the printed command for reproducing one run."""
+FLAGS_OMITTED_FROM_REPLAY = ("--shrink", "--keep-going", "--insecure")
 LOG_OPTIONS = ("logs", "log_stderr", "log_net_send", "log_net_recv")
 LOG_BYTES_MAX = 64 << 20
 """The size limit of each node's log file. Later output is discarded."""
-SHRINKING_SEEDS = 3
-"""How many seeds to try for each shrunk run, because changing the faults changes what a seed produces."""
 
 
-@dataclass(slots=True)
-class MaelstromTestRunner:
-    """Carries out one `shoal maelstrom test` command (a ReportingCommand). ``words`` are its arguments."""
+class MaelstromTest(MaelstromPlayer):
+    """Carries out one `shoal maelstrom test` command (a ReportingCommand).
 
-    settings: Settings
-    choice: ProgramInvocation
-    options: Mapping[str, Any]
-    words: Sequence[str]
-    request: SeedSearchRequest | None
-    writer: ResultWriter
-    unused: Sequence[str] = ()
-    """A note for each given option that has no effect."""
-    _search: SeedSearch[Result] | None = None
-    _played: RecordedRun | None = None
-    """The run with the worst verdict so far."""
-    _shrunk: ShrinkResult | None = None
+    ``words`` are its arguments. ``unused`` has a note for each given option that has no effect.
+    """
 
-    @property
-    def _seeds(self) -> Sequence[int]:
-        return self.request.seeds if self.request else [self.options["seed"]]
+    shrinking_seeds = 3
+
+    def __init__(  # noqa: PLR0913 - the parts of one command line
+        self,
+        settings: Settings,
+        program: ProgramInvocation,
+        options: Mapping[str, Any],
+        words: Sequence[str],
+        request: SearchRequest,
+        writer: ResultWriter,
+        unused: Sequence[str],
+    ) -> None:
+        super().__init__(settings, program, self._run_with_seed, self._command_line, StatusLine())
+        self.options, self.words, self.writer, self.unused = options, words, writer, unused
+        if len(request.seeds) == 1:
+            request = replace(request, limits=None)
+        self._driver = create_driver(self, request, err=True)
+        self._logged_seed = 0
 
     def run(self) -> None:
-        """Play the seeds, and confirm and shrink a failure. Raises StartError, Failed, ClusterError."""
-        if self.request is None or len(self._seeds) == 1:
-            self._played = self._play_and_log(self._seeds[0])
-        else:
-            self._played = self._search_seeds(self.request)
-        result = check_failure_reproduces(self.settings, self.choice, self._played.result)
-        self._played = replace(self._played, result=self._add_ignored_options_to_result(result))
-        if self.options["shrink"] and result.mistakes:
-            other_seeds = range(result.seed, result.seed + SHRINKING_SEEDS)
-            shrunk = shrink(self.settings, self._played, self._run_with_seed, other_seeds, StatusLine())
-            self._shrunk = shrunk
+        """Play the seeds, and confirm and shrink a failure. Raises StartError, NodeError, ClusterError."""
+        self._driver.run()
+        if shrunk := self._driver.smaller:
             if shrunk.changed and self.options["logs"] is not None:
                 logging = self._logging_callbacks(prints=False)
                 self._run_with_seed(shrunk.settings, shrunk.played.result.seed, logging)
-            click.echo("\n".join([*self._shrinking_notes(result), ""]), err=self.writer.as_json)
+            whole = self._driver.run_to_report(is_interrupted=False).result
+            click.echo("\n".join([*self._shrinking_notes(whole, shrunk), ""]), err=self.writer.as_json)
 
     def report(self, *, is_interrupted: bool) -> Report:
         """Return the report of the worst run so far. All formats but JUnit show its shrunk form."""
-        settings, played = self.settings, self._played or self._unfinished_run()
-        whole = played.result
-        if is_interrupted:
-            whole = msgspec.structs.replace(whole, verdict=whole.verdict + INTERRUPTED)
-            played = replace(played, result=whole)
-        again, notes = self._replay_command_for_result(whole), self._shrinking_notes(whole)
-        fields, failures = {**whole.as_json(), "again": again}, [whole]
-        if self._search is not None:
-            fields["search"] = self._search.as_json(self._replay_command_for_result)
-            failures += self._search.other_failures
-        if self._shrunk is not None and self._shrunk.changed:
-            settings, played = self._shrunk.settings, self._shrunk.played
-            again = self._replay_command(played.result.seed, self._shrunk.changed)
-            fields["shrunk"] = {**played.result.as_json(), "again": again}
-        diagram = cache(partial(RunSequenceDiagram, settings, played))
+        worst, search = self._driver.run_to_report(is_interrupted=is_interrupted), self._driver.search
+        whole, shown = worst.result, self.as_shown(worst, self._driver.smaller)
+        result, notes = shown.played.result, self._shrinking_notes(whole, shown)
+        again = self.replay_command(result, shown.changed)
+        fields, failures = {**whole.as_json(), "again": self.replay_command(whole)}, [whole]
+        if search is not None:
+            fields["search"] = search.as_json(self.replay_command)
+            failures += search.other_failures
+        if shown.changed:
+            fields["shrunk"] = {**result.as_json(), "again": again}
+        diagram = cache(partial(RunSequenceDiagram, shown.settings, shown.played))
         drawn = list(diagram().terminal_lines()) if whole.mistakes else []
-        summary = list(report_lines(played.result, again, drawn))
-
-        def as_html() -> str:
-            return maelstrom_report_html(played.result, diagram(), again, notes[:1])
-
-        def keep(folder: Path) -> None:
-            write_run_folder(folder, settings, played, [*notes, *summary], again)
-
+        summary = list(report_lines(result, again, drawn))
         return Report(
             verdict=whole.verdict,
             summary=summary,
             json=lambda: fields,
-            junit=lambda: results_as_junit(failures, self._replay_command_for_result),
-            html=as_html,
-            keep=keep,
+            junit=lambda: results_as_junit(failures, self.replay_command),
+            html=lambda: maelstrom_report_html(result, diagram(), again, notes[:1]),
+            keep=lambda to: write_run_folder(to, shown.settings, shown.played, [*notes, *summary], again),
         )
 
-    def _unfinished_run(self) -> RecordedRun:
-        clock = REAL if must_run_in_real_time(self.settings, self.choice) else VIRTUAL
-        title, seed = self.settings.workload, self._seeds[0]
-        return RecordedRun(
-            Result(title=title, seed=seed, clock=clock, verdict=INTERRUPTED, figures={}, faults=())
-        )
+    def _shrinking_notes(self, whole: Result, shrunk: ShrinkResult) -> list[str]:
+        if shrunk.changed:
+            return [shrunk.sentence, f"The whole run: {self.replay_command(whole)}"]
+        return [shrunk.sentence] if shrunk.sentence else []
 
-    def _shrinking_notes(self, whole: Result) -> list[str]:
-        if self._shrunk is None:
-            return []
-        if not self._shrunk.changed:
-            return [self._shrunk.sentence]
-        return [self._shrunk.sentence, f"The whole run: {self._replay_command_for_result(whole)}"]
+    def play(self, seed: int, watch: MaelstromRunCallbacks | None = None) -> MaelstromPlayedRun:
+        """Play one seed. Without ``watch``, log what options such as --log-stderr ask for."""
+        self._logged_seed = seed
+        return super().play(seed, watch or self._logging_callbacks())
 
-    def _run_with_seed(self, settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
-        return self._add_ignored_options_to_result(play(settings, self.choice, seed, watch))
+    def play_seeds(self, seeds: Sequence[int], machines: Executor | None) -> Generator[MaelstromPlayedRun]:
+        """Play the seeds in real time one after the other, so that they do not slow each other down.
 
-    def _add_ignored_options_to_result(self, result: Result) -> Result:
-        if not self.unused:
-            return result
-        return msgspec.structs.replace(result, figures={**result.figures, "ignored": "; ".join(self.unused)})
-
-    def _play_and_log(self, seed: int) -> RecordedRun:
-        """Run the test with one seed, and return its result and recorded messages.
-
-        Output and messages are also logged, if options such as --log-stderr ask for that.
+        On virtual time, only the first seed is played here and recorded, since most buggy programs already
+        fail with it. The others run in parallel.
         """
-        return RecordedRun.play_and_record(
-            partial(self._run_with_seed, self.settings, seed), self._logging_callbacks()
-        )
-
-    def _search_seeds(self, request: SeedSearchRequest) -> RecordedRun:
-        """Run the test with many seeds, and return the run with the worst verdict.
-
-        On virtual time, messages are recorded only for the first seed. The worst run is therefore played
-        again if its messages are needed for a diagram, a report or a log.
-        """
-        self._search = search = request.new_search()
-        is_real = must_run_in_real_time(self.settings, self.choice)
-        if is_real:  # one at a time, so that the runs do not slow each other down
-            runs = (self._play_and_log(seed) for seed in request.seeds)
+        if self.is_real_time:
+            yield from super().play_seeds(seeds, None)
+            return
+        yield self.play(seeds[0], QUIET)
+        if machines:
+            words = (self.options["program"], *self.options["arguments"])
+            job = DaskJob.create(self.settings, words, self.program)
+            results = play_seeds_on_dask(machines, job.play_seed, seeds[1:])
         else:
-            runs = self._play_on_virtual_time(request.seeds)
-        search_for_failures(search, self._keep_worst_run(runs), self._replay_command_for_result, err=True)
+            results = play_seeds(partial(play, self.settings, self.program), seeds[1:])
+        with closing(results):
+            for result in results:
+                yield PlayedRun(result)
+
+    def with_details(self, worst: MaelstromPlayedRun) -> MaelstromPlayedRun:
+        """On virtual time, play the worst run again if a diagram, a report or a log needs its messages."""
         click.echo(err=True)
-        assert self._played is not None, "a search has at least one seed"
-        worst, is_logged = self._played.result, any(self.options[name] for name in LOG_OPTIONS)
-        last_seed = request.seeds[search.run_count - 1]
-        if is_real and self.options["logs"] is not None and worst.seed != last_seed:
-            click.echo(f"The logs in {self.options['logs']} are those of seed {last_seed}.", err=True)
-        if is_real or (worst.seed == request.seeds[0] and not is_logged):
-            return self._played
-        if worst.mistakes or is_logged or self.writer.needs_recording:
-            if (played := self._play_and_log(worst.seed)).result.verdict == worst.verdict:
+        logs, is_logged = self.options["logs"], any(self.options[name] for name in LOG_OPTIONS)
+        if self.is_real_time and logs is not None and worst.result.seed != self._logged_seed:
+            click.echo(f"The logs in {logs} are those of seed {self._logged_seed}.", err=True)
+        if self.is_real_time or (worst.record is not None and not is_logged):
+            return worst
+        if worst.result.mistakes or is_logged or self.writer.needs_recording:
+            if (played := self.play(worst.result.seed)).verdict == worst.verdict:
                 return played
             click.echo(
                 "The seed has ended differently when it was recorded, so there is no diagram.", err=True
             )
-        return RecordedRun(worst)
+        return PlayedRun(worst.result)
 
-    def _play_on_virtual_time(self, seeds: Sequence[int]) -> Generator[RecordedRun]:
-        """Run the test with each seed on virtual time, and yield the runs.
+    def confirm(self, result: Result) -> Result:
+        return self._with_ignored_options(check_failure_reproduces(self.settings, self.program, result))
 
-        Most buggy programs already fail with the first seed, so only that run's messages are recorded. The
-        remaining seeds run in parallel on all CPUs.
-        """
-        yield RecordedRun.play_and_record(partial(self._run_with_seed, self.settings, seeds[0]))
-        with closing(play_seeds(partial(play, self.settings, self.choice), seeds[1:])) as results:
-            yield from map(RecordedRun, results)
+    def _run_with_seed(self, settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
+        return self._with_ignored_options(play(settings, self.program, seed, watch))
 
-    def _keep_worst_run(self, runs: Generator[RecordedRun]) -> Generator[Result]:
-        """Yield the result of each run, and remember the worst run with its messages."""
-        tally = VerdictTally[Result]()
-        with closing(runs):
-            for played in runs:
-                tally.count_run(played.result)
-                if tally.worst_run is played.result:
-                    self._played = played
-                yield played.result
+    def _with_ignored_options(self, result: Result) -> Result:
+        if not self.unused:
+            return result
+        return msgspec.structs.replace(result, figures={**result.figures, "ignored": "; ".join(self.unused)})
 
     def _logging_callbacks(self, *, prints: bool = True) -> MaelstromRunCallbacks:
         """Return the callbacks that log stderr and network messages, as the --log options request."""
@@ -227,26 +198,20 @@ class MaelstromTestRunner:
         except OSError as error:
             raise click.UsageError(f"--logs: {error.filename} cannot be written: {error.strerror}") from None
 
-    def _replay_command_for_result(self, result: Result) -> str:
-        return self._replay_command(result.seed, {})
-
-    def _replay_command(self, seed: int, changed: Mapping[str, str]) -> str:
+    def _command_line(self, seed: int, changed: Mapping[str, str]) -> str:
         """Return the `shoal maelstrom test` command line that replays one seed.
 
         It is based on the command line that the user typed. ``changed`` maps option names to new values for
         them.
         """
         kept: list[str] = []
-        rest = iter(self.words)
+        rest, omitted = iter(self.words), (*OMITTED_FROM_REPLAY, *changed)
         for word in rest:
             if word == "--":
                 break
-            if word in (*OMITTED_FROM_REPLAY, *changed):
+            if word in omitted:
                 next(rest)
-            elif word not in ("--shrink", "--keep-going") and word.partition("=")[0] not in (
-                *OMITTED_FROM_REPLAY,
-                *changed,
-            ):
+            elif word not in FLAGS_OMITTED_FROM_REPLAY and word.partition("=")[0] not in omitted:
                 kept.append(word)
         kept += [word for pair in changed.items() for word in pair]
         kept += ["--", *rest] if "--" in self.words else []

@@ -1,4 +1,5 @@
-"""Puts the simulator and the guest kernel behind one interface, which commands and scripts use.
+"""Plays scenarios: on a live cluster (live/), in the simulator (simulator/) or in the guest kernel (guest/).
 
-Both can play a scenario, replay a failed run to check that it repeats, and shrink a failing scenario.
+The last two play on virtual time, and share the interface in engine.py. choice.py decides between them, and
+creation.py creates the chosen one. search/ plays many seeds, and knows no engine.
 """

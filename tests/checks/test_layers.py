@@ -28,6 +28,10 @@ BAD_IMPORTS = {
         "kvstore/store.py": "import shoal.node.errors",
         "node/wire/bad.py": "import shoal.node.state.keys",
     },
+    "engines": {
+        "shoal/engines/search/bad.py": "import shoal.engines.live.play",
+        "shoal/engines/engine.py": "import shoal.engines.guest.experiment",
+    },
     "trial": {"shoal/trial/judge/bad.py": "import shoal.trial.stage.stage"},
     "trial-entry": {"shoal/cli/bad.py": "import shoal.trial.runner"},
     "shim": {"shoal/engines/simulator/worse.py": "import shoal.engines.simulator.shim.threads"},

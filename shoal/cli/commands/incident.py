@@ -16,10 +16,12 @@ from shoal.cli.output import (
     print_table,
     seed_option,
 )
-from shoal.cli.search_options import iter_runs_showing_progress, parse_seeds_option
+from shoal.cli.search_options import parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
+from shoal.cli.terminal import StatusLine
 from shoal.system.advice.suggestions import export_path_command, is_shoal_on_path, suggested_command
 lazy from shoal.engines.live.play import play as play_live
+lazy from shoal.engines.search.driver import iter_runs_showing_progress
 lazy from shoal.engines.simulator.explore import explore
 lazy from shoal.engines.simulator.play import play
 lazy from shoal.report.summary import format_timed_event, summary
@@ -125,7 +127,7 @@ def run(name: str, fixed: bool, live: bool, seed: int, seeds: str | None, as_jso
     scenario = incident.fixed if fixed else incident.faulty
     if seeds is not None:
         chosen = parse_seeds_option(seeds, seed)
-        runs = iter_runs_showing_progress(explore(scenario, chosen), len(chosen))
+        runs = iter_runs_showing_progress(explore(scenario, chosen), len(chosen), StatusLine())
         seed = next(
             (result.seed for result in runs if not incident.is_expected_result(result, fixed=fixed)),
             chosen[-1],

@@ -13,25 +13,28 @@ from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import (
     CommandGroup,
     combine_click_options,
+    dask_options,
     name_option,
     seed_option,
 )
 from shoal.cli.results import ResultWriter, add_result_options
-from shoal.cli.search_options import add_seed_search_options, seed_search_from_options
+from shoal.cli.search_options import add_seed_search_options, search_request_from_options
 from shoal.course.maelstrom.adversary import LASTING_KINDS
 from shoal.course.maelstrom.faults import KINDS
 from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 from shoal.system.advice.suggestions import suggested_command
-lazy from shoal.cli.maelstrom_runs import MaelstromTestRunner
+lazy from shoal.cli.maelstrom_runs import MaelstromTest
 lazy from shoal.cluster.record import ClusterError, load
 lazy from shoal.course.maelstrom.network import Latency
+lazy from shoal.course.maelstrom.play import must_run_in_real_time
 lazy from shoal.course.maelstrom.programs.choose import choose
 lazy from shoal.course.maelstrom.programs.launcher import StartError
 lazy from shoal.course.maelstrom.real_time_gaps import why_not_in_containers
 lazy from shoal.course.maelstrom.workloads.workload import Options
-lazy from shoal.node.errors import Failed
+lazy from shoal.node.errors import Failed, InvalidParameter
 lazy from shoal.system.advice import borrowed_packages
+lazy from shoal.testbed.interface import Unsupported
 
 WORKLOADS = (
     "broadcast", "echo", "g-counter", "g-set", "kafka", "lin-kv", "pn-counter", "txn-list-append",
@@ -179,10 +182,11 @@ SHOAL_OPTIONS = (
 @command.command("test", cls=RawArgumentsCommand)
 @combine_click_options(*reversed((*MAELSTROM_OPTIONS, *SHOAL_OPTIONS)))
 @name_option
+@dask_options
 @add_result_options
 @click.argument("arguments", nargs=-1, type=click.UNPROCESSED)
 @click.pass_context
-def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter, **options: Any) -> int:
+def test(ctx: click.Context, /, writer: ResultWriter, **options: Any) -> int:
     """Run a program on several nodes, send it requests, and check its responses.
 
     \b
@@ -196,8 +200,8 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
     ARGUMENTS are passed to the program. Exit code 0: passed; 1: failed; 2: the program cannot start; 3:
     undecided.
     """
-    _reject_unicode_dashes(arguments)
-    request = seed_search_from_options(options, "--test-count" if options["seeds"] is None else "--seeds")
+    _reject_unicode_dashes(options["arguments"])
+    request = search_request_from_options(options, "--test-count" if options["seeds"] is None else "--seeds")
     if options["in_containers"]:
         _check_in_containers_options(options)
     elif ctx.get_parameter_source("name") is ParameterSource.COMMANDLINE:
@@ -205,7 +209,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
     try:
         if options["program"].endswith(".go"):
             click.echo("Building the program. The first time, this takes a minute.", err=True)
-        choice = choose(options["program"], arguments, trusts=not options["jail"])
+        choice = choose(options["program"], options["arguments"], trusts=not options["jail"])
         _warn_of_shoals_python(choice, options)
         if options["clock"] == "virtual" and not choice.language:
             raise StartError(
@@ -219,11 +223,13 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
             raise click.UsageError("Shoal cannot skew clocks in a run in real time: leave out clock-skew")
         if settings.cluster and (reason := why_not_in_containers(settings)):
             raise click.UsageError(f"{reason}: leave out --in-containers")
+        if request.scheduler and must_run_in_real_time(settings, choice):
+            raise click.UsageError("--on plays on virtual time, and this test needs real time: leave it out")
         unused = tuple(_ignored_option_notes(ctx, options))
         return writer.run_and_write(
-            MaelstromTestRunner(settings, choice, options, ctx.meta[WORDS], request, writer, unused)
+            MaelstromTest(settings, choice, options, ctx.meta[WORDS], request, writer, unused)
         )
-    except (StartError, Failed, ClusterError, *OWN_TIMEOUTS) as error:
+    except (StartError, Failed, InvalidParameter, Unsupported, ClusterError, *OWN_TIMEOUTS) as error:
         return report_error(error)
 
 

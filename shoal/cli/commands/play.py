@@ -14,11 +14,11 @@ from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.search_options import (
     accept_option,
     add_seed_search_options,
-    seed_search_from_options,
+    search_request_from_options,
     with_accepted_ids,
 )
 lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
-lazy from shoal.cli.live_runs import LiveScenarioRunner
+lazy from shoal.cli.live_runs import LivePlayer
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.terminal import StatusLine
 lazy from shoal.docker.compose.program.reading import read_model
@@ -76,7 +76,7 @@ def command(
     is_project = is_compose_project(file)
     if is_project:
         options = with_default_seeds(options)
-    request = seed_search_from_options(options)
+    request = search_request_from_options(options)
     gaps_of: GapsOfRun = no_gaps
     try:
         if is_project:
@@ -91,16 +91,15 @@ def command(
         if not writer.as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} hosts"
             click.echo(f"{scenario.title}: on {where}", err=True)
-        runner = LiveScenarioRunner(
+        runner = LivePlayer(
             file=file,
             scenario=scenario,
-            seed=request.seeds[0] if request else options["seed"],
             request=request,
             writer=writer,
             cluster=name or "",
             python=python.get("python", ""),
             gaps_of=gaps_of,
-            accepted_ids=options["accept"],
+            accept_options=options["accept"],
             allows_local=options["allow_local"],
             local_images=not options["no_local_images"],
         )

@@ -21,7 +21,7 @@ from shoal.cli.results import FILE, ResultWriter, add_result_options, require_pa
 from shoal.cli.search_options import (
     accept_option,
     add_seed_search_options,
-    seed_search_from_options,
+    search_request_from_options,
     with_accepted_ids,
 )
 from shoal.cli.terminal import StatusLine, print_stderr_line
@@ -30,7 +30,7 @@ from shoal.system.machine.architecture import why_no_guest_kernel
 lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.debug import run_to_debug_prompt
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
-lazy from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
+lazy from shoal.cli.sim_runs import ReconvergenceRunner, VirtualTimePlayer, print_engine_choice
 lazy from shoal.engines.choice import choose_engine, load_scenario_and_choose_engine, require_engine
 lazy from shoal.engines.creation import create_engine
 lazy from shoal.engines.engine import Engine, EngineOptions
@@ -60,11 +60,6 @@ EXCLUDES = {
     "replay": ("checks a single run", ("seeds", "budget")),
 }
 """What an option does, and the options that it cannot be used with."""
-REQUIRES = {
-    "reconvergence": ("measures many seeds", "seeds"),
-    "on": ("distributes many seeds over machines", "seeds"),
-    "insecure": ("allows a scheduler without TLS", "on"),
-}
 
 
 @click.command()
@@ -140,7 +135,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     if is_project:
         options = with_default_seeds(options)
     _check_options(options | {"report": writer.html, "junit": writer.junit})
-    seed, request = options["seed"], seed_search_from_options(options)
+    seed, request = options["seed"], search_request_from_options(options)
     gaps_of: GapsOfRun = no_gaps
     try:
         if is_project:
@@ -156,9 +151,10 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
                 for reason in verdict.undecided:
                     click.echo(f"not decided: {reason}", err=True)
                 return verdict.exit_code
-            if request is not None and options["reconvergence"]:
-                return writer.run_and_write(ReconvergenceRunner(engine, scenario, request, writer, options))
-            return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options, gaps_of))
+            if options["reconvergence"]:
+                player = VirtualTimePlayer(engine, scenario, request, writer, no_gaps)
+                return writer.run_and_write(ReconvergenceRunner(player, options["seeds"]))
+            return writer.run_and_write(VirtualTimePlayer(engine, scenario, request, writer, gaps_of))
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         return report_error(error)
 
@@ -239,9 +235,6 @@ def _check_options(options: dict[str, Any]) -> None:
         for other in others:
             if {name, other} <= given:
                 raise click.UsageError(f"--{name} {purpose}: use it without --{other}")
-    if "budget" in given:
-        given.add("seeds")
-    for name, (purpose, other) in REQUIRES.items():
-        if name in given and other not in given:
-            raise click.UsageError(f"--{name} {purpose}: add --{other}")
+    if "reconvergence" in given and "seeds" not in given:
+        raise click.UsageError("--reconvergence measures many seeds: add --seeds")
     require_parent_folder(options["trace"], "--trace")

@@ -10,6 +10,7 @@ import msgspec
 from shoal.course.maelstrom.schedules.schedule import Action
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.scenario.results.result import INTERRUPTED
 from shoal.scenario.results.traffic_figures import percentile
 
 VIRTUAL = "virtual: the same seed gives the same run"
@@ -55,6 +56,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """In a search: the actions that further faults could hit."""
     delay_s: float = 0.0
     """In real time: the longest time by which the machine has delayed Shoal or a node."""
+
+    def as_interrupted(self) -> Result:
+        """Return the result as Ctrl-C leaves it, which never passes."""
+        return msgspec.structs.replace(self, verdict=self.verdict + INTERRUPTED)
 
     @property
     def passed(self) -> bool:

@@ -2,7 +2,7 @@
 
 Start reading at experiment.py. It packs the guest's files (archives/), and boots the patched kernel
 (machine.py, launcher.py, patch/). The code in inside/ runs in the guest: it plays the scenario, and sends the
-result back through the device /dev/seeded.
+result back through the device /dev/seeded. engine.py offers an experiment as an Engine.
 
 The patch changes one line of the kernel's code and replaces its vDSO. All other hooks are made by the linker
 (`ld --wrap`), so it fits several versions. QEMU with `-icount` would also find races between instructions,

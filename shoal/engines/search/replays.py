@@ -1,7 +1,7 @@
-"""Defines the protocol for run results in a search, and confirms that a failed run repeats."""
+"""Confirms that a failed run repeats, and defines what a search needs from the result of a run."""
 
 from collections.abc import Callable
-from typing import Any, Protocol, cast
+from typing import Any, Protocol, Self, cast
 
 from msgspec.structs import replace
 
@@ -30,6 +30,9 @@ class SeededRun(Protocol):
 
         It is kept only for a run that has failed on virtual time.
         """
+
+    def as_interrupted(self) -> Self:
+        """Return the result as Ctrl-C leaves it, which never passes."""
 
 
 def confirm_by_replay[RunT: SeededRun](run: RunT, play_again: Callable[[], SeededRun]) -> RunT:

@@ -1,24 +1,21 @@
 """Plays a scenario with many seeds."""
 
-import os
 from collections.abc import Callable, Generator, Iterable, Mapping
 from concurrent.futures import Executor
 from functools import partial
-from pathlib import Path
 
 import msgspec
 
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.pools.process_pool import play_seeds, play_seeds_on_dask
 from shoal.engines.search.pools.seed_progress import SeedProgressBoard
-from shoal.engines.search.pools.worker_files import digests_of_folder, find_outdated_file
+from shoal.engines.search.pools.worker_files import digests_of_folder, require_same_files
 from shoal.engines.simulator.play import play_showing_progress
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import Scenario
-from shoal.testbed.interface import Unsupported
 
 
 def explore(
@@ -44,12 +41,8 @@ def explore(
 
 def _play_seed_on_dask_worker(text: str, digests: Mapping[str, Mapping[str, str]], seed: int) -> Result:
     """Play one seed on a Dask worker. Raises Unsupported unless its machine has the user's own project."""
-    worker = f"the worker on {os.uname().nodename}"
     for folder, wanted in digests.items():
-        if not Path(folder).is_dir():
-            raise Unsupported(f"{worker} has no folder {folder}: copy yours there")
-        if file := find_outdated_file(folder, wanted):
-            raise Unsupported(f"{worker} has another version of {file}: copy your folder there")
+        require_same_files(folder, wanted)
     return _play_seed(text, None, seed)
 
 

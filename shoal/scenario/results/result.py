@@ -13,7 +13,7 @@ from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
-from shoal.scenario.results.outcomes import CheckOutcome, merge_outcomes, verdict_of
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, merge_outcomes, verdict_of
 from shoal.scenario.results.survey import Survey
 from shoal.scenario.results.traffic_figures import Sample as Sample
 from shoal.scenario.results.traffic_figures import TrafficResult
@@ -240,6 +240,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     def with_further_outcome(self, outcome: CheckOutcome) -> Result:
         """Return the result with one more outcome, which has become known after the run."""
         return self.with_outcomes([*self.checks, outcome])
+
+    def as_interrupted(self) -> Result:
+        """Return the result as Ctrl-C leaves it, which never passes."""
+        return self.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
 
     @property
     def passed(self) -> bool:

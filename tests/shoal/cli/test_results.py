@@ -87,7 +87,7 @@ def test_a_search_keeps_its_failure_after_a_signal(command, number, send, jails)
         ("play passes.yaml", "shoal.cluster.lifecycle.start", "undecided"),
         (ECHO, "shoal.cli.maelstrom_runs.play", "undecided"),
         (f"{ECHO} --seeds 9", "shoal.cli.maelstrom_runs.play_seeds", "undecided"),
-        (f"{ECHO} --shrink shout", "shoal.cli.maelstrom_runs.shrink", "failed"),
+        (f"{ECHO} --shrink shout", "shoal.course.maelstrom.seed_player.shrink", "failed"),
     ],
     ids=lambda text: text.rpartition(".")[2],
 )

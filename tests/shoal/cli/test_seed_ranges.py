@@ -16,7 +16,7 @@ from tests.shoal.course.maelstrom.runs import PROGRAMS
 
 SCENARIO = Path(__file__).parents[3] / "examples" / "partition.yaml"
 MAELSTROM = f"maelstrom test -w echo --bin {PROGRAMS}/echo.py"
-PLAYS_SEEDS = "shoal.cli.maelstrom_runs.MaelstromTestRunner._play_on_virtual_time"
+PLAYS_SEEDS = "shoal.cli.maelstrom_runs.MaelstromTest.play_seeds"
 WITH_SEED = {
     f"sim {SCENARIO}": "shoal.engines.simulator.engine.explore",
     "incident run stale-dns": "shoal.cli.commands.incident.explore",

@@ -102,3 +102,13 @@ def test_the_first_screen_of_the_page_has_the_lines_of_the_terminal() -> None:
         assert_accessible(page)
         button(page, "Show all").click()
         expect(rows.filter(has_text="read key=8002")).to_have_count(40)
+
+
+def test_an_interrupt_while_shrinking_shows_the_whole_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*arguments: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("shoal.course.maelstrom.seed_player.shrink", interrupt)
+    done = CliRunner().invoke(shoal, ["lab", "replay", "random", "--seed", "3"])
+    assert (done.exit_code != 0, Path("replay.html").exists()) == (True, True)
+    assert diagram_in(done.output)

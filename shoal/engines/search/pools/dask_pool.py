@@ -6,8 +6,8 @@ Dask sends pickles: anyone who can reach its scheduler can run code on all its w
 from collections.abc import Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
-from importlib.metadata import version
 from typing import Any
+lazy from importlib.metadata import version
 
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.system.advice.packages import python_install_command

@@ -106,7 +106,7 @@ def _play_unless_over[Outcome](play: Callable[[int], Outcome], seed: int) -> Out
 
 def play_seeds_on_dask[Outcome](
     machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
-) -> Iterator[Outcome]:
+) -> Generator[Outcome]:
     """Play seeds on a Dask cluster (dask_pool.py), and yield the outcomes in seed order."""
     return play_in_seed_order(machines, partial(_play_one_seed_at_a_time, play), seeds, AHEAD_ELSEWHERE)
 
@@ -123,7 +123,7 @@ def play_in_seed_order[Outcome](
     seeds: Iterable[int],
     ahead: int,
     on_wait: Callable[[int], None] | None = None,
-) -> Iterator[Outcome]:
+) -> Generator[Outcome]:
     """Run ``play(seed)`` in the pool for each seed, and yield the results in the order of ``seeds``.
 
     At most ``ahead`` seeds are submitted to the pool before their results are consumed. ``on_wait`` is

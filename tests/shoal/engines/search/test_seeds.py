@@ -10,8 +10,9 @@ from click.testing import CliRunner
 
 from shoal.cli import terminal
 from shoal.cli.main import shoal
-from shoal.cli.search_options import SeedSearchRequest, search_for_failures
+from shoal.cli.search_options import create_driver
 from shoal.cluster import lifecycle
+from shoal.engines.search.driver import PlayedRun, SearchRequest, SeedPlayer
 from shoal.engines.search.seeds import GROUPS_MAX, SearchOptions, SeedSearch
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.results.result import Result
@@ -102,14 +103,25 @@ def test_a_signal_between_two_live_seeds_ends_the_search(ending, tmp_path, monke
 
 
 def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, capsys):
-    def interrupted():
-        yield from runs([crash("n1", ""), None])
-        raise KeyboardInterrupt
+    class Interrupted(SeedPlayer):
+        results = runs([crash("n1", ""), None])
+
+        def play(self, seed):
+            if seed == 2:
+                raise KeyboardInterrupt
+            return PlayedRun(next(self.results))
+
+        def unfinished_run(self, seed):
+            raise NotImplementedError
+
+        def replay_command(self, result):
+            return f"--seed {result.seed}"
 
     monkeypatch.setattr(terminal, "LOG_EVERY_S", 0)
-    request = SeedSearchRequest(range(9), SearchOptions(keeps_going=True))
     with pytest.raises(KeyboardInterrupt):
-        search_for_failures(request.new_search(), interrupted(), lambda run: f"--seed {run.seed}", err=False)
+        create_driver(
+            Interrupted(), SearchRequest(range(9), SearchOptions(keeps_going=True)), err=False
+        ).run()
     output = capsys.readouterr()
     assert "2 of 9 seeds in " in output.err
     assert "7 were not played; the search was interrupted" in output.out
