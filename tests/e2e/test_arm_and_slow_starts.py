@@ -93,7 +93,7 @@ def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None, docker
     ),
 )
 def test_a_start_that_times_out_is_undecided(command: str, sh: Shell, tmp_path: Path) -> None:
-    script = """case "$*" in --version) echo v20.0.0 ;; *) exec sleep 30 ;; esac"""
+    script = """case "$*" in --version) echo v26.0.0 ;; *) exec sleep 30 ;; esac"""
     (tmp_path / "slow").write_text(f"#!/bin/sh\n{script}\n")
     (tmp_path / "slow").chmod(0o755)
     code, said = sh(f"export SHOAL_TIMEOUT_FACTOR=0.01; {command}")

@@ -15,6 +15,7 @@ from pathlib import Path
 from shoal.node.builtin_images.apt import DEBIAN_KEYS, AptRunner
 from shoal.node.errors import Unavailable
 from shoal.system.machine.cache import cache_folder
+from tests.support.waiting import outside_time_limit
 
 MERGED = ("bin", "sbin", "lib", "lib64")
 """Folders that a modern Debian has below /usr only, made by a package that is not needed otherwise."""
@@ -37,7 +38,7 @@ def tree(suite: str, packages: Sequence[str], say: Say) -> Path:
     if not (root / "ready").exists():
         say(f"downloading {', '.join(packages)} from Debian {suite}")
         root.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=root.parent) as state:
+        with outside_time_limit(), tempfile.TemporaryDirectory(dir=root.parent) as state:
             Release(Path(state), suite).download(packages, root)
     return root
 

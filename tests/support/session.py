@@ -31,6 +31,7 @@ from shoal.system.linux.crun import PERMITTED
 from tests.support import readme
 from tests.support.collection import OLD_DOCKER, is_worker
 from tests.support.debian import cache
+from tests.support.waiting import outside_time_limit
 from tests.support.warm_command import serve_warm_command
 
 MARK = "SHOAL_TEST_SESSION"
@@ -168,12 +169,8 @@ def fuse() -> None:
 
 def build_guest_kernel(source: KernelSource | None = None) -> None:
     """Build the guest kernel unless it is cached. A command under test may not download its source."""
-    # The build can take longer than a test may, so the timer of pytest-timeout stops during the build.
-    remaining_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
-    try:
+    with outside_time_limit():
         find_or_build_kernel(Progress(), downloads=True, source=source)
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, remaining_s)
 
 
 @pytest.fixture

@@ -1,8 +1,10 @@
 """Waiting for a condition in real time, where nothing tells when it has come true."""
 
 import asyncio
+import contextlib
+import signal
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 TIMEOUT_S = 60.0
 """For every wait in real time. It guards against a hang, so it leaves room for a busy machine."""
@@ -21,3 +23,13 @@ def wait_until(condition: Callable[[], bool], *, why: str = "it does not come tr
     while not condition():
         assert time.monotonic() < deadline, f"{why} within {TIMEOUT_S:g} s"
         time.sleep(0.05)
+
+
+@contextlib.contextmanager
+def outside_time_limit() -> Iterator[None]:
+    """Stop the timer of pytest-timeout. Filling the cache can take longer than a test may."""
+    remaining_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, remaining_s)

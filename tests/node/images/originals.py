@@ -14,6 +14,7 @@ from pathlib import Path
 
 from tests.node.images.making import Made, archive, busybox, digest, entry, image, link
 from tests.support.debian import Release, cache
+from tests.support.waiting import outside_time_limit
 
 Layer = bytes | tuple[str, bytes]
 PROJECT = Path(__file__).parents[3] / "examples/project"
@@ -68,7 +69,7 @@ def debian(packages: Sequence[str], compiled: Sequence[str]) -> list[Layer]:
     kept = cache() / "trees" / f"originals-{digest(repr((packages, NOT_NEEDED)).encode())[-12:]}.tar.gz"
     if not kept.exists():
         kept.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
+        with outside_time_limit(), tempfile.TemporaryDirectory(dir=kept.parent) as folder:
             release = Release(Path(folder, "apt"), "bookworm")
             release.download(packages, root := Path(folder, "root"), left_out=NOT_NEEDED)
             compiling = ["python3", "-m", "compileall", "-q", "/usr/lib/python3.11", *compiled]
