@@ -47,7 +47,12 @@ def find_docker() -> Path:
 
 def mentions(files: Mapping[str, bytes], word: str) -> bool:
     """Return whether a file has this word. It saves looking for programs that an answer does not name."""
-    return any(re.search(rf"\b{re.escape(word)}\b".encode(), content) for content in files.values())
+    return any(has_word(content, word) for content in files.values())
+
+
+def has_word(text: bytes, word: str) -> bool:
+    """Return whether a text has this word, and not only a longer word that contains it."""
+    return re.search(rf"\b{re.escape(word)}\b".encode(), text) is not None
 
 
 def docker_programs(files: Mapping[str, bytes]) -> dict[str, Path]:

@@ -28,7 +28,7 @@ from shoal.play.checks.parties import SWARM, FailureCauseClassifier
 from shoal.play.checks.started import has_user_programs_under_test
 from shoal.play.checks.table import run_checks
 from shoal.play.checks.traffic_limits import with_extent_of_losses
-from shoal.play.faults.counter import SystemUnderTest
+from shoal.play.faults.effects import SystemUnderTest
 from shoal.play.faults.first_start import FirstStart
 from shoal.play.faults.record import FaultHistory
 from shoal.play.finding_context import FindingContext

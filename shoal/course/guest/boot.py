@@ -4,7 +4,7 @@ import hashlib
 import shutil
 import sys
 import threading
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
@@ -70,32 +70,41 @@ def fetch_supplies(file: LabFile) -> LabSupplies:
 @lru_cache(8)
 def _fetch_supplies(file: LabFile) -> LabSupplies:
     lab, progress, files = file.parse_with_seed(0), Progress(), dict(file.files)
-    images = (
-        fetch_lab_images(lab.images, lambda: _boot_without_images(progress), progress) if lab.images else []
-    )
-    allowed = requirements_of(lab.packages, files)
+    images: tuple[LabImage, ...] = ()
+    if lab.images:
+        images = tuple(fetch_lab_images(lab.images, lambda: _boot_without_images(progress), progress))
+
     archives, wheels = [], None
+    allowed = requirements_of(lab.packages, files)
     if allowed:
-        targets = {
-            packages.OWN_PYTHON,
-            packages.PythonTarget(int(_python_of_built_in_image().version.partition(".")[2])),
-            *(found for image in images for found in image.pythons),
-        }
-        wheels = packages.fetch_wheels(allowed, targets, progress)
+        wheels = packages.fetch_wheels(allowed, _pythons_of_submissions(images), progress)
         archives.append(packages.pack_wheels(wheels))
+
     if lab.tests is not None:
-        needed = allowed
-        if lab.tests.packages is not None and (needed := requirements_of(lab.tests.packages, files)):
-            wheels = packages.fetch_wheels(needed, [packages.OWN_PYTHON], progress)
-        archives.append(packages.pack_tests_python(needed, wheels))
-    return LabSupplies(tuple(images), tuple(archives))
+        for_tests = allowed
+        if lab.tests.packages is not None:
+            for_tests = requirements_of(lab.tests.packages, files)
+            if for_tests:
+                wheels = packages.fetch_wheels(for_tests, [packages.OWN_PYTHON], progress)
+        archives.append(packages.pack_tests_python(for_tests, wheels))
+    return LabSupplies(images, tuple(archives))
+
+
+def _pythons_of_submissions(images: Sequence[LabImage]) -> set[packages.PythonTarget]:
+    """Return each Python into which a submission can install packages."""
+    minor_version = int(_python_of_built_in_image().version.partition(".")[2])
+    pythons = {packages.OWN_PYTHON, packages.PythonTarget(minor_version)}
+    for image in images:
+        pythons.update(image.pythons)
+    return pythons
 
 
 def _python_of_built_in_image() -> PythonInterpreter:
     """Return Shoal's own Python, as a student's cluster has it, but without its virtual environment."""
     python = probe_interpreter(Path(sys.executable).resolve())
     # The guest sees its whole installation, which must have nothing else of the teacher.
-    if (python.editable or Path(python.home).parent.name == ".local") and SYSTEM_PYTHON.exists():
+    has_private_files = python.editable or Path(python.home).parent.name == ".local"
+    if has_private_files and SYSTEM_PYTHON.exists():
         return probe_interpreter(SYSTEM_PYTHON)
     return python
 
@@ -114,37 +123,28 @@ def prepare_boot(
     image or a package of the lab cannot be had.
     """
     assert lab.cluster is not None, "a program is graded without a guest"
-    if reason := why_no_guest_kernel():
-        raise Unavailable(
-            f"{reason}: grade it on an x86-64 machine, or start the lab with --live, "
-            "type the answer's commands, and check that cluster"
-        )
-    if (reason := detect_jail_method().reason) and not trusts:
-        raise Unavailable(reason)
-    if not shutil.which("curl"):
-        raise Unavailable(f"the image nginx needs curl: {install_command('curl')}")
+    _check_machine(trusts=trusts)
     downloads, bare = has_internet(), _boot_without_images(Progress())
     supplies = fetch_supplies(file)
+    # The slash keeps a file of the lab apart from a submitted file of the same name.
     texts = {**files, **{f"/{path}": content for path, content in file.files}}
-    images = images_for_submission(supplies.images, lab, texts | _test_command_of(lab))
-    texts[f"/{FILE}"] = file.text.encode()
+    images = images_for_submission(supplies.images, lab, texts)
+    texts[f"/{FILE}"] = file.text.encode()  # only now, because it names all images of the lab
+
     bases = {name for image in images for name in image.built_in}
     archives = [*_pack_images(texts, bases, downloads=downloads), *supplies.archives]
-    programs = docker_programs(texts)
-    try:
-        programs["docker-init"] = find_init_program(IMAGES_CACHE, downloads=downloads)
-    except Unavailable:
-        if mentions(texts, "init"):
-            raise
-    archives += [system.pack_program_archive(name, path) for name, path in programs.items()]
-    layers = {path: None for image in images for path in map(Path, image.archives)}
+    archives += _pack_programs(texts, downloads=downloads)
+
     # Neither all of /opt nor the teacher's virtual environment, which built-in images show on a live cluster.
-    shared = [folder for folder in jail.FOLDERS if Path(folder).is_dir() and not Path(folder).is_symlink()]
+    shared = [path for path in jail.FOLDERS if Path(path).is_dir() and not Path(path).is_symlink()]
     archives += pack_owned_folders(shared)
     python = _python_of_built_in_image()
     archives += pack_pip(python.executable)
-    if not any(map((installation := Path(python.home).parent).is_relative_to, shared)):
+    installation = Path(python.home).parent
+    if not any(installation.is_relative_to(path) for path in shared):
         shared.append(str(installation))
+
+    layers = dict.fromkeys(Path(layer) for image in images for layer in image.archives)
     paths = [*bare.archives, *(archive.path for archive in archives), *layers]
     setup = GuestSetup(
         lab.cluster,
@@ -158,9 +158,29 @@ def prepare_boot(
     return BootConfig(bare.kernel, paths, shared, date=DATE), setup
 
 
-def _test_command_of(lab: Lab) -> dict[str, bytes]:
-    # A command that begins with "python" does not mean that image.
-    return {"": lab.tests.command.partition("docker ")[2].encode()} if lab.tests else {}
+def _check_machine(*, trusts: bool) -> None:
+    """Raise Unavailable, with the remedy, unless this machine can run a submission's guest."""
+    if reason := why_no_guest_kernel():
+        raise Unavailable(
+            f"{reason}: grade it on an x86-64 machine, or start the lab with --live, "
+            "type the answer's commands, and check that cluster"
+        )
+    why_no_jail = detect_jail_method().reason
+    if why_no_jail and not trusts:
+        raise Unavailable(why_no_jail)
+    if not shutil.which("curl"):
+        raise Unavailable(f"the image nginx needs curl: {install_command('curl')}")
+
+
+def _pack_programs(texts: Mapping[str, bytes], *, downloads: bool) -> list[CachedArchive]:
+    """Pack docker and its helpers. docker-init may be missing, unless a file names it."""
+    programs = docker_programs(texts)
+    try:
+        programs["docker-init"] = find_init_program(IMAGES_CACHE, downloads=downloads)
+    except Unavailable:
+        if mentions(texts, "init"):
+            raise
+    return [system.pack_program_archive(name, path) for name, path in programs.items()]
 
 
 def _pack_images(

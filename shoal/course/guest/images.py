@@ -17,7 +17,7 @@ import msgspec
 
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import Lab, LabError
-from shoal.course.shell import mentions
+from shoal.course.shell import has_word
 from shoal.docker.local_engines import LocalEngines
 from shoal.engines.guest.archives.images import collect_original_image
 from shoal.engines.guest.kernel.build import CACHE
@@ -116,7 +116,7 @@ def _find_pythons(archives: Sequence[Path]) -> tuple[PythonTarget, ...]:
 
 
 def images_for_submission(images: Sequence[LabImage], lab: Lab, files: Mapping[str, bytes]) -> list[LabImage]:
-    """Return the images that the ``files`` of a lab and its submission may use.
+    """Return the images that the test command, or the ``files`` of a lab and its submission, may use.
 
     Each image takes the guest's memory and time, and a lab may allow a dozen versions of Python.
     """
@@ -124,9 +124,10 @@ def images_for_submission(images: Sequence[LabImage], lab: Lab, files: Mapping[s
     dockerfiles |= {path for path in files if re.search("dockerfile|containerfile", path, re.IGNORECASE)}
     named = {program.image for program in lab.all_programs()}
     named |= {base for path in dockerfiles for base in _bases_of(files.get(path, b""))}
-    others = {
-        path: text for path, text in files.items() if path not in dockerfiles and not path.endswith(".md")
-    }
+    texts = [text for path, text in files.items() if path not in dockerfiles and not path.endswith(".md")]
+    if lab.tests:  # a command that begins with "python" does not mean that image
+        texts.append(lab.tests.command.partition("docker ")[2].encode())
+    others = b"\n".join(texts)
     versions = Counter(parse_image_reference(image.name).repository_name for image in images)
 
     def is_used(image: LabImage) -> bool:
@@ -134,10 +135,12 @@ def images_for_submission(images: Sequence[LabImage], lab: Lab, files: Mapping[s
         if image.name in map(_full_name, named):
             return True
         if versions[reference.repository_name] == 1:
-            return mentions(others, reference.repository_name)
-        spellings = [image.name, *([reference.repository_name] if reference.tag == "latest" else [])]
+            return has_word(others, reference.repository_name)
+        spellings = [image.name]
+        if reference.tag == "latest":
+            spellings.append(reference.repository_name)
         pattern = re.compile(rf"(?:{'|'.join(map(re.escape, spellings))})(?![\w:.-])".encode())
-        return any(map(pattern.search, others.values()))
+        return pattern.search(others) is not None
 
     return list(filter(is_used, images))
 

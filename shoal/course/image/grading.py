@@ -23,16 +23,28 @@ def grade_images(
     job: GradingJob, stop: Event | None, show: Callable[[bytes], None], progress: Callable[[str], None]
 ) -> Grade:
     """Grade a Dockerfile. A check keeps its result of the first seed with which it fails."""
-    answers, marks = parse_key_value_lines(job.files.get(ANSWERS, b"")), dict[str, LabCheckResult]()
+    first_seed = job.seeds[0]
+    answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
+    results: dict[str, LabCheckResult] = {}
     with open_image_grader(job, stop, show) as grader:
         for seed in job.seeds:
             lab = job.lab_in_guest(seed)
             assert lab.cluster is not None, "the loader gives a submission a host"
-            if seed != job.seeds[0]:  # the written answers are for the student's own values
+            if seed != first_seed:  # the written answers are for the student's own values
                 answers = lab.correct_answers
             examine = with_tries(partial(grader.check_condition, lab.cluster), lab, seed)
-            for mark in run_lab_checks(lab, answers, examine, progress):
-                kept = marks.setdefault(mark.name, mark) if seed == job.seeds[0] else marks.get(mark.name)
-                if kept and (kept.state == "passed" or (kept.undecided and mark.state == "failed")):
-                    marks[mark.name] = mark
-    return job.make_grade(job.lab_in_guest(job.seeds[0]), tuple(marks.values()))
+            for result in run_lab_checks(lab, answers, examine, progress):
+                if result.name in results:
+                    results[result.name] = _result_that_counts(results[result.name], result)
+                elif seed == first_seed:  # only the student's own seed decides which checks there are
+                    results[result.name] = result
+    return job.make_grade(job.lab_in_guest(first_seed), tuple(results.values()))
+
+
+def _result_that_counts(earlier: LabCheckResult, later: LabCheckResult) -> LabCheckResult:
+    """Choose between two seeds' results of a check. Anything replaces a pass, and a failure a doubt."""
+    if earlier.state == "passed":
+        return later
+    if earlier.undecided and later.state == "failed":
+        return later
+    return earlier

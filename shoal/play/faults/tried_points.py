@@ -5,7 +5,8 @@ recovery. Each of the two is given up after a few kills in a row have found no u
 """
 
 import asyncio
-from collections import Counter
+from collections import defaultdict
+from dataclasses import dataclass
 
 from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.play.faults.record import FaultHistory
@@ -18,6 +19,14 @@ MEMBER_MISSES_MAX = 2
 """The members of a cluster share most points, so their misses count together, but each gets this many."""
 
 
+@dataclass(slots=True)
+class _Misses:
+    """How many kills of a sweep in a row have found no untried point in one container."""
+
+    while_running: int = 0
+    in_recovery: int = 0
+
+
 class TriedCrashPoints:
     """The crash points that a run has hit. Containers with the same paths share their points."""
 
@@ -27,9 +36,10 @@ class TriedCrashPoints:
         """The points that the scenario keeps sweeps away from."""
         self._record = record
         self._before_syncs: set[str] = set()
-        self._misses = Counter[tuple[str, bool]]()
-        """By container and by whether it was down: how many kills of the sweep in a row have missed."""
-        self._running_misses = self._repeats = 0
+        self._misses: defaultdict[str, _Misses] = defaultdict(_Misses)
+        self._running_misses = 0
+        """The misses in a row of all running containers together."""
+        self._repeats = 0
         self._latest_kill: asyncio.Task[None] | None = None
 
     def is_down(self, container: str) -> bool:
@@ -41,8 +51,9 @@ class TriedCrashPoints:
 
     def names_to_leave_out(self, step: KillStep) -> tuple[str, ...]:
         """Return the points at which a kill of the sweep must not come."""
-        may_repeat = step.power and self._repeats < REPEATS_MAX and not self.is_down(step.container)
-        tried = (name for name in self.names if not (may_repeat and name in self._before_syncs))
+        tried = list(self.names)
+        if step.power and self._repeats < REPEATS_MAX and not self.is_down(step.container):
+            tried = [name for name in tried if name not in self._before_syncs]
         return (*tried, *self.spared)
 
     def record_hit(self, point: CrashPointSpec) -> None:
@@ -50,9 +61,10 @@ class TriedCrashPoints:
         assert point.call is not None, "the chooser returns whole points"
         assert point.when is not None
         name = DiskCallPattern(point.call, point.file).point_name(point.when)
-        self._repeats += name in self.names
+        if name in self.names:
+            self._repeats += 1
         self.names[name] = None
-        if (point.when, point.call) == ("before", "sync"):
+        if point.when == "before" and point.call == "sync":
             self._before_syncs.add(name)
 
     def record_sweep_kill(self, crashing: asyncio.Task[None]) -> None:
@@ -61,23 +73,38 @@ class TriedCrashPoints:
 
     def record_sweep_result(self, container: str, *, was_down: bool, is_hit: bool) -> bool:
         """Record whether a kill of the sweep has found a point. Return whether to kill the container."""
+        misses = self._misses[container]
         if is_hit:
-            self._misses[container, was_down] = 0
-            if not was_down:
-                self._running_misses = 0
-        else:
-            self._misses[container, was_down] += 1
-            self._running_misses += not was_down
-        return is_hit or (not was_down and self._misses[container, True] < RECOVERY_MISSES_MAX)
+            if was_down:
+                misses.in_recovery = 0
+            else:
+                misses.while_running = self._running_misses = 0
+            return True
+        if was_down:
+            misses.in_recovery += 1
+            return False
+        misses.while_running += 1
+        self._running_misses += 1
+        return misses.in_recovery < RECOVERY_MISSES_MAX  # its recovery may still have untried points
 
     async def wait_for_turn(self, step: AnyStep) -> bool:
         """Hold a wait or a kill of the sweep until the kill before it is done. Return False to drop it."""
-        is_sweep = isinstance(step, KillStep) and step.point is not None and step.point.sweep
-        if self._latest_kill is not None and (is_sweep or isinstance(step, WaitStep)):
+        if isinstance(step, WaitStep):
+            await self._wait_for_latest_kill()
+        elif isinstance(step, KillStep) and step.point is not None and step.point.sweep:
+            await self._wait_for_latest_kill()
+            if step.optional:
+                return self._may_have_untried_point(step.container)
+        return True
+
+    async def _wait_for_latest_kill(self) -> None:
+        if self._latest_kill is not None:
             await asyncio.wait([self._latest_kill])
-        if not (isinstance(step, KillStep) and is_sweep and step.optional):
-            return True
-        if self.is_down(step.container):
-            return self._misses[step.container, True] < RECOVERY_MISSES_MAX
-        misses_max = RUNNING_MISSES_MAX if self._running_misses < RUNNING_MISSES_MAX else MEMBER_MISSES_MAX
-        return self._misses[step.container, False] < misses_max
+
+    def _may_have_untried_point(self, container: str) -> bool:
+        misses = self._misses[container]
+        if self.is_down(container):
+            return misses.in_recovery < RECOVERY_MISSES_MAX
+        if self._running_misses < RUNNING_MISSES_MAX:
+            return misses.while_running < RUNNING_MISSES_MAX
+        return misses.while_running < MEMBER_MISSES_MAX

@@ -7,6 +7,7 @@ from shoal.cluster.calls.entries import Call, is_work, link_of
 from shoal.node.calls.kinds import matches_kind
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
+from shoal.trial.evidence.timeline import PhaseOfTest
 from shoal.trial.evidence.usual import UsualCalls
 
 TIME_SHARE_MAX, SAVED_S_MIN = 0.7, 1.0
@@ -16,13 +17,22 @@ NAMES_BYTES_MAX = 16_000
 
 
 @dataclass(frozen=True)
+class CallPlace:
+    """Where in the tests a call is made. It is the same whichever other tests run."""
+
+    phase: PhaseOfTest | None
+    """None outside of all tests."""
+    earlier_calls: int
+    """How many calls of its kind that phase has made before."""
+
+
+@dataclass(frozen=True)
 class Selection:
     """Tests that pass by themselves, and how many calls of a site's kind they make before the site's call."""
 
     tests: tuple[str, ...]
     skip: int
-    place: object
-    """The test and its phase that make the site's call, and how many calls of that kind they make before."""
+    place: CallPlace
 
     def is_target(self, hit: Call, site: CallSite, run: UserTestsResult) -> bool:
         """Return False if a fault has hit another call, because the set-up has made more or fewer calls."""
@@ -43,14 +53,27 @@ def expected_s(tests: tuple[str, ...], whole: UserTestsResult) -> float:
 
 def candidates(site: CallSite, whole: UserTestsResult) -> Iterator[tuple[str, ...]]:
     """Yield the test that causes a site's call, and then that test with those before it in its file."""
-    calls = _calls_like(site, whole)[site.skip :]
-    if not calls or (test := whole.timeline.test_at(calls[0].began)) is None:
+    calls = _calls_like(site, whole)
+    if site.skip >= len(calls):
         return
-    until_it = (other for other in whole.timeline.tests if other.began <= test.began and other.has_passed)
-    of_file = tuple(other.name for other in until_it if other.file == test.file)
-    for tests in dict.fromkeys([(test.name,), of_file]) if test.has_passed else ():
-        if sum(map(len, tests)) <= NAMES_BYTES_MAX and is_worth_selecting(expected_s(tests, whole), whole):
-            yield tests
+    test = whole.timeline.test_at(calls[site.skip].began)
+    if test is None or not test.has_passed:
+        return
+    alone = (test.name,)
+    with_earlier = tuple(
+        other.name
+        for other in whole.timeline.tests
+        if other.file == test.file and other.began <= test.began and other.has_passed
+    )
+    if _is_usable(alone, whole):
+        yield alone
+    if with_earlier != alone and _is_usable(with_earlier, whole):
+        yield with_earlier
+
+
+def _is_usable(tests: tuple[str, ...], whole: UserTestsResult) -> bool:
+    names_bytes = sum(len(name) for name in tests)
+    return names_bytes <= NAMES_BYTES_MAX and is_worth_selecting(expected_s(tests, whole), whole)
 
 
 def select_for(site: CallSite, usual: UsualCalls, run: UserTestsResult) -> Selection | None:
@@ -58,23 +81,27 @@ def select_for(site: CallSite, usual: UsualCalls, run: UserTestsResult) -> Selec
     whole = usual.runs[-1]
     target = _calls_like(site, whole)[site.skip]
     phase = whole.timeline.phase_at(target.began)
-
-    def calls_in_phase(one: UserTestsResult) -> list[Call]:
-        return [call for call in _calls_like(site, one) if one.timeline.phase_at(call.began) == phase]
-
-    def causes(one: UserTestsResult) -> list[list[str]]:
-        return [list(map(usual.kind_of, one.tree.ancestors_of(call))) for call in calls_in_phase(one)]
-
-    if causes(run) != causes(whole):
+    usual_calls, calls = _calls_in_phase(site, whole, phase), _calls_in_phase(site, run, phase)
+    if _causes(calls, run, usual) != _causes(usual_calls, whole, usual):
         return None
-    call = calls_in_phase(run)[calls_in_phase(whole).index(target)]
-    return Selection(run.only, _calls_like(site, run).index(call), _place_of(call, site, run))
+    call = calls[usual_calls.index(target)]
+    skip = _calls_like(site, run).index(call)
+    return Selection(run.only, skip, _place_of(call, site, run))
 
 
-def _place_of(call: Call, site: CallSite, run: UserTestsResult) -> object:
+def _causes(calls: list[Call], run: UserTestsResult, usual: UsualCalls) -> list[list[str]]:
+    """Return for each call the kinds of the calls that have led to it."""
+    return [[usual.kind_of(cause) for cause in run.tree.ancestors_of(call)] for call in calls]
+
+
+def _place_of(call: Call, site: CallSite, run: UserTestsResult) -> CallPlace:
     phase = run.timeline.phase_at(call.began)
-    earlier = (other for other in _calls_like(site, run) if other.began < call.began)
-    return phase, sum(run.timeline.phase_at(other.began) == phase for other in earlier)
+    earlier = [other for other in _calls_in_phase(site, run, phase) if other.began < call.began]
+    return CallPlace(phase, len(earlier))
+
+
+def _calls_in_phase(site: CallSite, run: UserTestsResult, phase: PhaseOfTest | None) -> list[Call]:
+    return [call for call in _calls_like(site, run) if run.timeline.phase_at(call.began) == phase]
 
 
 def _calls_like(site: CallSite, run: UserTestsResult) -> list[Call]:

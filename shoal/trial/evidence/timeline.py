@@ -3,6 +3,7 @@
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Literal, NamedTuple
 
 
 @dataclass(frozen=True)
@@ -27,6 +28,13 @@ class TimedTest:
         return replace(self, **{name: getattr(self, name) + by_s for name in times})
 
 
+class PhaseOfTest(NamedTuple):
+    """One of the three parts of a test."""
+
+    test: str
+    part: Literal["set-up", "body", "tear-down"]
+
+
 @dataclass(frozen=True)
 class Timeline:
     """The tests of one run, one after the other. It is empty if the runner has told nothing."""
@@ -44,10 +52,16 @@ class Timeline:
         position = bisect_right(self.tests, at, key=lambda test: test.began)
         return self.tests[position - 1] if position and at <= self.tests[position - 1].ended else None
 
-    def phase_at(self, at: float) -> tuple[str, int] | None:
-        """Return the name of the test at a time, with 0 for its set-up, 1 for its body, and 2 after that."""
+    def phase_at(self, at: float) -> PhaseOfTest | None:
+        """Return the test that was running at a time, and the part of it."""
         test = self.test_at(at)
-        return (test.name, (at >= test.body_began) + (at > test.body_ended)) if test else None
+        if test is None:
+            return None
+        if at < test.body_began:
+            return PhaseOfTest(test.name, "set-up")
+        if at > test.body_ended:
+            return PhaseOfTest(test.name, "tear-down")
+        return PhaseOfTest(test.name, "body")
 
     def test_in_body_at(self, at: float) -> TimedTest | None:
         """Return the test whose body was running at a time."""
