@@ -49,7 +49,9 @@ def _services_with_inline_dockerfile(content: bytes) -> Iterator[tuple[str, str]
     except yaml.YAMLError, RecursionError:
         return  # Compose has not read this file either
     services = project.get("services") if isinstance(project, dict) else None
-    for name, service in services.items() if isinstance(services, dict) else ():
+    if not isinstance(services, dict):
+        return
+    for name, service in services.items():
         match service:
             case {"build": {"dockerfile_inline": _}, "image": str(image)}:
                 yield name, image

@@ -104,7 +104,9 @@ def _trim_by_pattern(value: str, operator: str, pattern: str) -> str:
             f"expected at most {TRIMMED_CHARACTERS_MAX} characters before {operator}", operator
         )
     cuts = range(len(value) + 1)
-    for cut in cuts if operator in ("#", "%%") else reversed(cuts):
+    if operator not in ("#", "%%"):
+        cuts = cuts[::-1]
+    for cut in cuts:
         removed, left = (value[:cut], value[cut:]) if operator[0] == "#" else (value[cut:], value[:cut])
         if matches_glob(pattern.replace("*", "***"), removed):
             return left

@@ -74,7 +74,12 @@ def split_program_folders(refused_paths: Iterable[Path]) -> tuple[list[Path], li
     tops = program_folders()
     inside = [path for path in refused_paths if path.parts[1:2] in [top.parts[1:] for top in tops]]
     blocked = {parent for path in inside for parent in path.parents}
-    parts = [part for top in tops for part in (sorted(top.iterdir()) if top in blocked else [top])]
+    parts: list[Path] = []
+    for top in tops:
+        if top in blocked:
+            parts += sorted(top.iterdir())
+        else:
+            parts.append(top)
     writable = [part for part in parts if part.is_dir() and not part.is_symlink() and part not in blocked]
     return writable, [part for part in parts if part not in writable]
 

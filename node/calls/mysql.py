@@ -246,7 +246,8 @@ def _read_reply_packet(stream: ByteStream) -> Reading[_Packet]:
 def _read_result_set(stream: ByteStream, head: bytes, content: Content) -> Reading[_Packet]:
     columns, end = _parse_length(head, 0)
     are_definitions_left_out = head[end:] == b"\0"
-    for _ in range(0 if are_definitions_left_out else columns):
+    definitions = 0 if are_definitions_left_out else columns
+    for _ in range(definitions):
         if (packet := (yield from _read_reply_packet(stream))).marker == _ERROR:
             return packet
     packet = yield from _read_reply_packet(stream)

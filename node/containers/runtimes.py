@@ -68,7 +68,8 @@ class Runtimes:
                 )
             wanted = joined.runtime
         first_error: NodeError | None = None
-        for runtime in [self._runtime_by_name(wanted)] if wanted else list(self._runtimes.values()):
+        candidates = [self._runtime_by_name(wanted)] if wanted else list(self._runtimes.values())
+        for runtime in candidates:
             error = await runtime.unavailable_error(image, mounts)
             if runtime.name == "simulated" and error is None:
                 try:

@@ -71,7 +71,9 @@ class SandboxBuilder:
         try:
             try:
                 names = list(container.networks)
-                for name in names if container.spec.task else sorted(names):
+                if not container.spec.task:
+                    names.sort()
+                for name in names:
                     network = self._find_attachable_network(name, container)
                     await self._endpoints.connect_container(
                         running, container, network, container.networks[name]

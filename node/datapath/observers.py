@@ -86,7 +86,8 @@ class FrameObserverRegistry:
             tunnel = last_hop[1]
             point = replace(point, peer=tunnel.peer, vni=tunnel.vni, channel=tunnel.channel, vlan=tunnel.vlan)
         if self.emit is not None:
-            for part in cut(frame) if self.need_all else (frame,):
+            parts = cut(frame) if self.need_all else (frame,)
+            for part in parts:
                 self.emit(at, point, part)
 
     def report_incoming_fault_drop(
@@ -99,7 +100,8 @@ class FrameObserverRegistry:
             if datagram.startswith(esp.LABEL):
                 self.emit(now, point, self.reveal(source, datagram))
                 return
-            for part in cut(datagram) if self.need_all else (datagram,):
+            parts = cut(datagram) if self.need_all else (datagram,)
+            for part in parts:
                 self.emit(now, point, part[vxlan.HEADER_BYTES :])
 
     def _set_observers(self, observers: list[Observer]) -> None:

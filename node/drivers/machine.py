@@ -84,7 +84,8 @@ class HostNetworkHardware:
         port = Port(f"{sandbox.name}/{interface}", parse_mac(mac), sandbox.frame_receiver_for(interface), mtu)
         transmit = self.switchboard.transmit
         made = sandbox.add_interface(interface, mac, mtu, lambda frame, now: transmit(port, frame, now), "")
-        for cidr in filter(None, (address,) if isinstance(address, str) else address):
+        addresses = (address,) if isinstance(address, str) else address
+        for cidr in filter(None, addresses):
             made.add_address(cidr)
         self.switchboard.plug(segment, port)
         return port

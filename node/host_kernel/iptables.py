@@ -127,8 +127,10 @@ def _parse_rule(body: bytes) -> _ListedRule:
 def _additions(rule: Rule) -> Iterator[bytes]:
     """Yield the messages that add a rule, and the table and chains that it needs unless they exist."""
     yield _message(_NEW_TABLE, netlink.CREATE, [(_TABLE, rule.table)])
-    is_jump = rule.target not in (*_VERDICTS, *_NAT_TARGETS)
-    for chain in (rule.chain, rule.target) if is_jump else (rule.chain,):
+    chains = [rule.chain]
+    if rule.target not in (*_VERDICTS, *_NAT_TARGETS):  # a jump to another chain
+        chains.append(rule.target)
+    for chain in chains:
         attributes: Attributes = [(_TABLE, rule.table), (3, chain)]
         if (rule.table, chain) in _HOOKS:
             kind, hook, priority = _HOOKS[rule.table, chain]

@@ -170,9 +170,10 @@ class Relay:
             self._poll.unregister(listener)  # closing would not do that while the node has the socket too
             del self._listeners[listener.fileno()]
             listener.close()
-        for server in list(port.servers) if ends_all else ():
-            self._drain(server)
-            self._close(server, resets=True)
+        if ends_all:
+            for server in list(port.servers):
+                self._drain(server)
+                self._close(server, resets=True)
 
     def _drain(self, server: _End) -> None:
         """Pass on a server's last words, which have arrived but are still unread."""

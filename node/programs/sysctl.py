@@ -21,7 +21,8 @@ async def sysctl(process: Process) -> int:
     options, stack = read(process, "nqwp"), process.sandbox.stack
     if not options.words and "-p" not in options:
         raise MissingArgument
-    for word in _read_config_files(process, options.words) if "-p" in options else options.words:
+    words = _read_config_files(process, options.words) if "-p" in options else options.words
+    for word in words:
         given, is_set, value = word.partition("=")
         if not (name := given.replace("/", ".")) or ("-w" in options and not is_set):
             raise WrongUsage(f"error: '{word}' must be of the form name=value")

@@ -45,7 +45,9 @@ def reserve_address_block(
     begin = 0 if last else preferred_block(name)
     every = [(begin + step) % BLOCKS_MAX for step in range(BLOCKS_MAX)]
     blocks = every if wanted is None else [wanted]
-    for block in reversed(blocks) if last else blocks:
+    if last:
+        blocks.reverse()
+    for block in blocks:
         if block not in taken and (held := _try_lock_loopback_subnet(block)) is not None:
             return LoopbackSubnetReservation(block, held)
     if wanted is None:

@@ -156,8 +156,9 @@ def create_credentials(cluster: Cluster, now: float) -> None:
 
 def _subjects_of_stores(cluster: Cluster) -> Iterator[CertificateSubject]:
     blocks = (cluster.block, *cluster.former_blocks)  # members agree on a move at their former addresses
-    for number in range(1, cluster.etcd_members + 1) if cluster.swarm else ():
-        yield store_subject(etcd_member_name(number), *(etcd_address(block, number) for block in blocks))
+    if cluster.swarm:
+        for number in range(1, cluster.etcd_members + 1):
+            yield store_subject(etcd_member_name(number), *(etcd_address(block, number) for block in blocks))
     for endpoint in cluster.formed:
         yield store_subject(swarm_store_directory(cluster, endpoint).name, endpoint.partition(":")[0])
 

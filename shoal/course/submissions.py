@@ -74,8 +74,10 @@ def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None
     """
     wanted: tuple[str, ...] = (SCRIPT, *PROGRAMS)
     dockerfile = PurePosixPath(lab.submitted_images[0].dockerfile) if lab and lab.submission else None
-    if lab is not None:
-        wanted = (str(dockerfile),) if dockerfile else (SCRIPT,) if lab.cluster else PROGRAMS
+    if dockerfile:
+        wanted = (str(dockerfile),)
+    elif lab is not None:
+        wanted = (SCRIPT,) if lab.cluster else PROGRAMS
     try:
         with ExitStack() as opened:
             listing = SubmissionFileListing(paths, opened, keeps_hidden=dockerfile is not None)

@@ -131,11 +131,12 @@ def _explain_counter(model: Counter, found: LinearizabilityViolation) -> Explana
 def _explain_set(model: Set, found: LinearizabilityViolation) -> Explanation:
     last = found.last
     sure = [operation for operation in found.before if operation.end < last.begin]
-    seen = (
-        parse_set_result(last.result)
-        if last.function == "read"
-        else frozenset({last.argument} if last.result else ())
-    )
+    if last.function == "read":
+        seen = parse_set_result(last.result)
+    elif last.result:
+        seen = frozenset({last.argument})
+    else:
+        seen = frozenset()
     if seen is None:
         return "impossible answer", f"{describe_operation_and_response(last)}, which is no set"
     for element in sorted(seen, key=repr):

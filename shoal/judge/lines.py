@@ -106,7 +106,9 @@ def _parse_record(
     line = text.removeprefix("\ufeff").strip()  # a program may print a file that has a BOM
     if not (line.startswith("{") and line.endswith("}")):
         cut = CUT_END.search(line)
-        return _UnreadableOperationRecord(int(cut[1]) if cut[1] else cut[2]) if cut else None
+        if cut is None:
+            return None
+        return _UnreadableOperationRecord(int(cut[1]) if cut[1] else cut[2])
     try:
         value = msgspec.json.decode(line)
         if {"begin", "function"} <= value.keys():

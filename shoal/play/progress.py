@@ -92,7 +92,8 @@ class WaitStepExecutor:
         except TimeoutError:
             since = since if self._stuck_since is None else self._stuck_since
             if not self._has_recorded_write_since(since, away):
-                self._missed_failovers += is_drawn_failover
+                if is_drawn_failover:
+                    self._missed_failovers += 1
                 problem = f"no write has been confirmed since {since:.1f} s"
                 is_unknown = was_in_checkup or self._is_in_checkup()
                 if is_unknown:

@@ -342,7 +342,12 @@ class Run:
         if times.everything is not None:
             self.log.add_outcome(SWARM_RECOVERS.held())
             return
-        cause = "tables" if times.tables is None else "names" if times.names is None else "containers"
+        if times.tables is None:
+            cause = "tables"
+        elif times.names is None:
+            cause = "names"
+        else:
+            cause = "containers"
         late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
         self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
 

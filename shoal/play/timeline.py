@@ -208,7 +208,8 @@ class TimelinePlayer:
     async def _await_end_of_first_start(self) -> None:
         traffic = self._run.traffic
         if self._scenario.traffic:
-            await (traffic.writes if traffic.workloads else traffic.answers).wait_for_success(-math.inf)
+            successes = traffic.writes if traffic.workloads else traffic.answers
+            await successes.wait_for_success(-math.inf)
         else:
             await self._testbed.sleep_until(FIRST_START_S)
         await self._end_first_start()

@@ -29,7 +29,10 @@ class ExecStreams:
         """Split the next bytes of Docker's multiplexed output stream into the stdout and stderr buffers."""
         self._frames += data
         for stream, piece in pop_complete_frames(self._frames):
-            (self.stdout if stream == STDOUT else self.stderr).extend(piece)
+            if stream == STDOUT:
+                self.stdout.extend(piece)
+            else:
+                self.stderr.extend(piece)
         del self.stderr[:-STDERR_MAX]
         if len(self.stdout) > STDOUT_MAX:
             self.hang_up()

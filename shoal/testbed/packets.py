@@ -58,7 +58,8 @@ class PacketLog:
             lost = is_due and not _was_frame_received(steps, number)
             shown.append(Line(at=at, who=node, what=describe_hop(hop, is_lost=lost)))
         notes = [GAP] if shown and shown[0].at <= self._gap_at else []
-        notes += [NOT_SHOWN] if self._is_live else []
+        if self._is_live:
+            notes.append(NOT_SHOWN)
         return (*shown, *(Line(at=now, who="scenario", what=note) for note in notes))
 
 

@@ -319,7 +319,8 @@ class ContainerOutputCollector:
             error_report=last_error.report_around(message, last_lines),
             last_line=last_lines[-1][1][: last_error.LENGTH_MAX] if last_lines else "",
         )
-        self.own_exits += not end.is_stopped
+        if not end.is_stopped:
+            self.own_exits += 1
         if len(log.exits) < EXITS_MAX:
             log.exits.append(end)
         log.last_lines.clear()

@@ -166,7 +166,9 @@ class ClusterPoller:
 
     async def poll_for_last_samples(self) -> None:
         """Poll all nodes out of turn, so that the samples reach up to now."""
-        for pause_s in (LAST_POLL_S, 0.0) if self._wait_for_change else ():
+        if not self._wait_for_change:
+            return
+        for pause_s in (LAST_POLL_S, 0.0):
             for entry in self.cluster.nodes:
                 async with connect_node(entry.config, ANSWER_S) as client:
                     answer = await self._query_node(entry, client)

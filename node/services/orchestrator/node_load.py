@@ -75,11 +75,13 @@ class NodeLoad:
 
     def choose_generic_resources(self, task: TaskRecord) -> tuple[str, ...]:
         """Choose free generic resources, such as GPUs, for a task, without reserving them yet."""
-        return tuple(
-            f"{kind}={value}"
-            for kind, count in reserved_resource_counts(reservations(task).generic_resources).items()
-            for value in (self._free_names[kind][:count] if kind in self._free_names else [str(count)])
-        )
+        chosen: list[str] = []
+        for kind, count in reserved_resource_counts(reservations(task).generic_resources).items():
+            if kind in self._free_names:
+                chosen += [f"{kind}={name}" for name in self._free_names[kind][:count]]
+            else:
+                chosen.append(f"{kind}={count}")
+        return tuple(chosen)
 
 
 def reservations(task: TaskRecord) -> Reservations:

@@ -32,7 +32,8 @@ def command(everything: bool, name: str) -> int:
     shoal down --all
     """
     code = 0
-    for cluster_name in _name_of_each_cluster() if everything else [name]:
+    names = _name_of_each_cluster() if everything else [name]
+    for cluster_name in names:
         try:
             if not everything:
                 _check_name_is_unique(cluster_name)

@@ -91,7 +91,8 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
     with convert_lab_errors():
         classroom = ClassGrader(load(source := find(lab)), **options)
         if classroom.file.parse_with_seed(0).needs_real_programs:
-            for path in (autograder,) if autograder else (submissions, classroom.out):
+            private_paths = (autograder,) if autograder else (submissions, classroom.out)
+            for path in private_paths:
                 if path and path.resolve().is_relative_to(source.resolve()):
                     raise click.UsageError(
                         f"the lab's folder reaches each submission's guest: move {path} out of it"

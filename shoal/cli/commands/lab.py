@@ -305,8 +305,11 @@ def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json:
             set_status_line("")
             graded = f"the solution and {counted(wrong, 'wrong answer')} get their grades"
             click.echo(f"{folder.name}: {graded} with {good} of {len(chosen)} seeds.", err=True)
-            for check in () if only_solution else untested_checks(folder):
-                click.echo(f'  No wrong answer loses "{check}". Add one, to see that it can fail.', err=True)
+            if not only_solution:
+                for check in untested_checks(folder):
+                    click.echo(
+                        f'  No wrong answer loses "{check}". Add one, to see that it can fail.', err=True
+                    )
     if as_json:
         print_json({"problems": problems})
     elif problems:

@@ -285,7 +285,8 @@ def _check_in_containers_options(options: dict[str, Any]) -> None:
 def _settings_from_options(options: dict[str, Any]) -> Settings:
     count = options["node_count"]
     # As in Maelstrom: names start at n0 if --node-count is given, else at n1.
-    nodes = options["nodes"] or tuple(f"n{number}" for number in (range(count) if count else range(1, 6)))
+    numbers = range(count) if count else range(1, 6)
+    nodes = options["nodes"] or tuple(f"n{number}" for number in numbers)
     if len(set(nodes)) != len(nodes) or any(name.startswith("c") for name in nodes):
         raise click.BadParameter("node names must be unique, and must not begin with c", param_hint="--nodes")
     number, is_for_each = options["concurrency"]

@@ -21,7 +21,8 @@ def command(everything: bool, name: str) -> int:
     shoal stop --all
     """
     code = 0
-    for cluster_name in cluster_names() if everything else [name]:
+    names = cluster_names() if everything else [name]
+    for cluster_name in names:
         try:
             cluster = load(cluster_name)
             if cluster is None:

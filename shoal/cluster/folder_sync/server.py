@@ -142,14 +142,17 @@ class SyncServer:
         self._stop_listening()
         self.catch_up()
         kept: list[Kept] = []
-        for folder, _ in self._folders.values() if self._delivers else ():
-            folder.sweep()
-            with suppress(OSError):  # then more stays than is needed
-                filling.reduce(folder)
-            if paths := sorted(folder.changed) + sorted(folder.held):
-                shown = [path.partition("/")[2] or path for path in paths[:PATHS_SHOWN]]
-                copy = str(folder.copy.root / folder.top)
-                kept.append(Kept(source=str(folder.source), copy=copy, first_paths=shown, count=len(paths)))
+        if self._delivers:
+            for folder, _ in self._folders.values():
+                folder.sweep()
+                with suppress(OSError):  # then more stays than is needed
+                    filling.reduce(folder)
+                if paths := sorted(folder.changed) + sorted(folder.held):
+                    shown = [path.partition("/")[2] or path for path in paths[:PATHS_SHOWN]]
+                    copy = str(folder.copy.root / folder.top)
+                    kept.append(
+                        Kept(source=str(folder.source), copy=copy, first_paths=shown, count=len(paths))
+                    )
         self._run.close(is_needed=bool(kept))
         return kept
 

@@ -57,7 +57,9 @@ class Watches:
 
     def changes(self) -> Iterator[Change]:
         """Yield what has happened since the last call."""
-        for event in self.queue.read() if self.queue else ():
+        if not self.queue:
+            return
+        for event in self.queue.read():
             if event.mask & inotify.OVERFLOW:
                 yield Change(None, "", event.mask)
             elif event.mask & inotify.IGNORED:

@@ -86,7 +86,8 @@ class MessageSenderTracker:
         """
         now = asyncio.get_running_loop().time()
         self._begun = now if self._begun is None else self._begun
-        self.sent[message.src] += event == "send" and not is_client(message.dest)
+        if event == "send" and not is_client(message.dest):
+            self.sent[message.src] += 1
         if event == "send" and (field := self._fields.get(kind := str(message.body.get("type")))):
             what = f"{kind} with {field} {canonical_json(message.body.get(field))}"
             if (first := self._first.setdefault(what, message.src)) != message.src and self.verdict:

@@ -240,7 +240,8 @@ class StudentProgramChecker:
         assert run.search is not None
         frontier, coverage = ScheduleFrontier(seed), self._coverage.setdefault(name, SearchCoverage())
         schedule: Schedule | None = ()
-        for _ in range(1 + run.search.schedules if self._choice.language else 1):
+        runs_max = 1 + run.search.schedules if self._choice.language else 1
+        for _ in range(runs_max):
             if schedule is None:
                 return
             replay = f"lab replay {name} --seed {seed}"

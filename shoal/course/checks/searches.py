@@ -31,7 +31,8 @@ class SearchCoverage:
             self.singles += 1
         else:
             self.combinations += 1
-        self.undecided += bool(result.undecided and not result.mistakes)
+        if result.undecided and not result.mistakes:
+            self.undecided += 1
 
     def describe(self, run: str) -> str:
         """Return the counts as a sentence for the student."""

@@ -54,8 +54,9 @@ class GapRecord:
                 for tag in str(fields["tags"]).split():
                     _remember(self._build_tags, tag)
                 # A mistake fails on the original image, too.
-                for base in str(fields["built_in_bases"]).split() if self.last_build != "mistake" else ():
-                    _remember(self._built_in_bases, base)
+                if self.last_build != "mistake":
+                    for base in str(fields["built_in_bases"]).split():
+                        _remember(self._built_in_bases, base)
             case "container.create" if len(self._images_of_containers) < NAMES_MAX:
                 name = _parsed(str(fields["image"]))
                 is_specific = name and (name.digest_or_tag != "latest" or str(name) in self._listed)

@@ -20,7 +20,9 @@ def gaps_of_omissions(
 
     With ``only_named``, `COPY .` does not count: the build has failed on a path that does not exist.
     """
-    for image in lab.submitted_images if omitted else ():
+    if not omitted:
+        return ()
+    for image in lab.submitted_images:
         for name in _copied_files(image, files, omitted, only_named=only_named):
             return (Gap("lacking", f'the grader has left out the file "{name}"'),)
     return ()

@@ -186,7 +186,8 @@ class RunSequenceDiagram:
         count = 0  # the entries so far, without the setup messages of nodes
         for event in items:
             key: object = event
-            count += isinstance(event, TranscriptEntry) and event.type.removesuffix("_ok") not in SET_UP
+            if isinstance(event, TranscriptEntry) and event.type.removesuffix("_ok") not in SET_UP:
+                count += 1
             if isinstance(event, FaultEvent):
                 key = round(event.at_s, 2), count
             elif (

@@ -73,13 +73,16 @@ class FaultEffectTracker:
             self.count_affected_message(fate)
             return
         for links, parted, fault in self._cuts.values():
-            fault.matched += link in links
-            fault.requests += destination in parted and is_client(source)
+            if link in links:
+                fault.matched += 1
+            if destination in parted and is_client(source):
+                fault.requests += 1
         if destination in self._restarted:
             self._restarted[destination].matched += 1
         if destination in self._dead:
             # A client that asks a dead node learns nothing about the program.
-            self._dead[destination].matched += source in self._nodes
+            if source in self._nodes:
+                self._dead[destination].matched += 1
         elif destination in self._nodes:
             self._used.add(destination)
 

@@ -358,7 +358,8 @@ def _scalars_in(value: Any, depth: int = DEPTH_MAX) -> Iterator[str]:
     if not isinstance(value, dict | list):
         yield repr(value)
     elif depth:
-        for element in value.values() if isinstance(value, dict) else value:
+        elements = value.values() if isinstance(value, dict) else value
+        for element in elements:
             yield from _scalars_in(element, depth - 1)
 
 

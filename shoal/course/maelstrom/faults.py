@@ -140,10 +140,12 @@ class FaultStepGenerator:
         self._down.update(victims)
         if kind == "crash-point":
             self._adversary.dead.update(victims)
-        yield (steps.Kill if kind == "crash-point" else steps.Pause)(nodes=victims)
+            yield steps.Kill(nodes=victims)
+        else:
+            yield steps.Pause(nodes=victims)
         yield wait
         for victim in self._rng.sample(victims, len(victims)):
-            yield (steps.Start if kind == "crash-point" else steps.Resume)(nodes=(victim,))
+            yield steps.Start(nodes=(victim,)) if kind == "crash-point" else steps.Resume(nodes=(victim,))
             self._down.remove(victim)
             self._adversary.dead.discard(victim)
 
@@ -175,9 +177,10 @@ class FaultStepGenerator:
             victim = self._rng.choice(up)
             self._down.add(victim)
             self._outages += 1
-            yield (steps.Kill if kind == "crash" else steps.Pause)(nodes=(victim,))
+            halt, undo = (steps.Kill, steps.Start) if kind == "crash" else (steps.Pause, steps.Resume)
+            yield halt(nodes=(victim,))
             yield self._random_wait_step(must_fit=must_restart)
-            yield (steps.Start if kind == "crash" else steps.Resume)(nodes=(victim,))
+            yield undo(nodes=(victim,))
             self._down.remove(victim)
         else:
             yield self._random_wait_step()

@@ -72,7 +72,8 @@ class ScriptedRequestRunner:
             if problems and self._clock.now() >= begun + step.within:
                 last = problems[0]
                 raise UnexpectedAnswer(_merge_findings(first[last.subject, last.kind], last, step.within))
-            count += not problems
+            if not problems:
+                count += 1
             if problems or step.lasts:
                 await self._clock.sleep(step.every)
 

@@ -180,7 +180,9 @@ class MaelstromStepExecutor:
         self, step: steps.Kill | steps.Start | steps.Pause | steps.Resume
     ) -> None:
         is_start = isinstance(step, steps.Start)
-        for node in list(self._killed) if is_start and not step.nodes else self._resolve_nodes(step.nodes):
+        starts_all = is_start and not step.nodes
+        nodes = list(self._killed) if starts_all else self._resolve_nodes(step.nodes)
+        for node in nodes:
             if not is_start and node in self._killed:
                 continue
             if isinstance(step, steps.Kill):

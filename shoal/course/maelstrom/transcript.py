@@ -140,7 +140,8 @@ class Transcript:
 
     def _record_stderr(self, node: str, text: bytes) -> None:
         *whole, rest = text.split(b"\n")
-        for at, piece in enumerate([*whole, rest] if rest else whole):
+        pieces = [*whole, rest] if rest else whole
+        for at, piece in enumerate(pieces):
             self._count += 1
             line = self._open.pop(node, None) or TranscriptEntry(self._count, self._now(), node, b"")
             line.content = (line.content + piece[:LINE_BYTES_MAX])[:LINE_BYTES_MAX]
@@ -161,7 +162,10 @@ class Transcript:
             self._count, self._now(), message.src, content, message.dest, str(body.get("type"))
         )
         entry.id, (entry.msg_id, entry.in_reply_to) = message.id, ids
-        (self.of_clients if is_client(message.src) or is_client(message.dest) else self.of_nodes).add(entry)
+        if is_client(message.src) or is_client(message.dest):
+            self.of_clients.add(entry)
+        else:
+            self.of_nodes.add(entry)
 
     def _record_fate(self, message: Message, *, is_dropped: bool) -> None:
         entries = self.of_nodes if message.id in self.of_nodes.by_id else self.of_clients

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from shoal.course.grade import Grade
+from shoal.course.grade import Grade, LabCheckResult
 from shoal.report.junit import JUnitCase, Outcome, as_xml, build_test_suite
 from shoal.system.versions.stored_formats import GRADE, MARK
 
@@ -40,11 +40,7 @@ def as_gradescope_json(grade: Grade) -> str:
             "number": str(number),
             "name": mark.name,
             "max_score": mark.points_max,
-            **(
-                {"tags": ["needs review"]}
-                if mark.undecided
-                else {"score": mark.points, "status": "passed" if mark.state == "passed" else "failed"}
-            ),
+            **_gradescope_score(mark),
             "output": mark.student_feedback(),
             "output_format": "text",
             "visibility": "visible",
@@ -65,6 +61,12 @@ def as_gradescope_json(grade: Grade) -> str:
         "real_programs": grade.real_programs,
     }
     return json.dumps({**whole, "extra_data": extra}, indent=2) + "\n"
+
+
+def _gradescope_score(mark: LabCheckResult) -> dict[str, object]:
+    if mark.undecided:
+        return {"tags": ["needs review"]}
+    return {"score": mark.points, "status": "passed" if mark.state == "passed" else "failed"}
 
 
 def _notice_and_notes(grade: Grade) -> str:

@@ -80,7 +80,9 @@ class PreparedGuestFiles:
             )
         except GuestExitedEarly as error:
             raise Unsupported(f"an image cannot be unpacked: {error}") from None
-        self.notes = (*self._images.notes, *(describe_writable_mounts(project) if project else ()))
+        self.notes = tuple(self._images.notes)
+        if project:
+            self.notes += tuple(describe_writable_mounts(project))
         self._python = scenario.settings.get("python") or sys.executable
         own_images = pack_built_in_images(self._images.built_in, Path(self._python), downloads=downloads)
         environment = None

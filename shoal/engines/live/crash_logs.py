@@ -59,7 +59,10 @@ class NodeCrashLogScanner:
         Lines are missed if a log is rotated twice between two calls.
         """
         self._record_crashes_of_etcd()
-        logs = (self._threads.map if self._threads else map)(self._read_new_lines, self._hosts)
+        if self._threads:
+            logs = self._threads.map(self._read_new_lines, self._hosts)
+        else:
+            logs = map(self._read_new_lines, self._hosts)
         for (node, host), lines in zip(self._hosts.items(), list(logs), strict=True):
             for fields in map(read, lines):
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record

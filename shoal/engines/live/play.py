@@ -170,4 +170,5 @@ async def play_on_testbed(
         )
     check_machines_fit_scenario(testbed.hosts, scenario, project)
     result = await timeline(scenario).play(project=start)
-    return replace(result, notes=(*notes, *(running.notes if running else ()), *result.notes))
+    project_notes = running.notes if running else ()
+    return replace(result, notes=(*notes, *project_notes, *result.notes))

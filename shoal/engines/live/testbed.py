@@ -192,8 +192,10 @@ class LiveTestbed:
         self._output.record_node_resumed(node)  # a frozen node is resumed, to shut down gracefully
         try:
             await self._run_serially_in_thread(self.hosts[node].power.restart)
+        except ClusterTimedOut as error:
+            raise TimedOut(str(error)) from None
         except ClusterError as error:
-            raise (TimedOut if isinstance(error, ClusterTimedOut) else Unavailable)(str(error)) from None
+            raise Unavailable(str(error)) from None
         self._killed.pop(node, None)
         self._paused.pop(node, None)
         self._retired.append(self._clients[node])  # a call may still be using it

@@ -143,7 +143,8 @@ class SeedSearch[RunT: SeededRun]:
         """
         worst, opening = self.runs.worst_run, self.opening_lines()
         is_for_operator = isinstance(worst, Result) and any(workload.store for workload in worst.workloads)
-        yield from opening if is_for_operator else ()
+        if is_for_operator:
+            yield from opening
         text = str(self.runs)
         if self.planned is not None and self.run_count < self.planned:
             unplayed = self.planned - self.run_count
@@ -158,7 +159,8 @@ class SeedSearch[RunT: SeededRun]:
             text += "; the budget is spent"
         yield f"{text} ({format_runs_per_hour(self.run_count, self.took_s)})."
         yield from self._untried
-        yield from () if is_for_operator else opening
+        if not is_for_operator:
+            yield from opening
         yield from self.accepted.summary_lines()
         if self._faults:
             yield f"Over all seeds, {describe_fault_timing(self._faults_on_working, self._faults)}."

@@ -62,7 +62,9 @@ class EventLog:
 
     def _drop_older_half(self) -> None:
         half = len(self.events) // 2
-        self._dropped += half - (self.events[0].event == DROPPED)
+        self._dropped += half
+        if self.events[0].event == DROPPED:  # the note of the last drop is no event
+            self._dropped -= 1
         note = LoggedEvent(self.events[half - 1].at, WORLD, DROPPED, (("earlier_events", self._dropped),))
         self.events[:half] = [note]
 

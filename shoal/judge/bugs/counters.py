@@ -105,13 +105,17 @@ def _split_into_periods(
         else:
             is_low, later = reading.high < now.low, readings[place + 1 : place + terms.NEIGHBOURS_MAX]
             is_blank = read.result == 0 and seen.get(read.client, 0) > 1
-            name = (terms.STALE_EMPTY if is_blank else terms.STALE) if is_low else terms.INVENTED
+            if not is_low:
+                name, lasting = terms.INVENTED, terms.COUNTED_TWICE
+            elif is_blank:
+                name, lasting = terms.STALE_EMPTY, terms.EMPTIED
+            else:
+                name, lasting = terms.STALE, terms.SOME_LOST
             if any(_comes_back(now, reading, other) for other in (*later, readings[-1])):
                 wrong.append(wrong_answers([name], read))
             elif readings[-1].read.phase != "final" and len(later) < terms.longest_by_chance(
                 [1] * len(wrong)
             ):
-                lasting = (terms.EMPTIED if is_blank else terms.SOME_LOST) if is_low else terms.COUNTED_TWICE
                 wrong.append(wrong_answers([name, lasting], read))
             else:
                 periods.append(_Period(reading.low, reading.high, [reading]))
@@ -153,7 +157,9 @@ def _name_changes(periods: Sequence[_Period], first: Operation) -> Iterator[Occu
             names = [terms.EMPTIED]
         else:
             names = [terms.ROLLED_BACK if is_big else terms.SOME_LOST]
-            names += [terms.EMPTIED] * lacks_all
-        names += [terms.IGNORED] * (is_stuck and new.high < old.low)
+            if lacks_all:
+                names.append(terms.EMPTIED)
+        if is_stuck and new.high < old.low:
+            names.append(terms.IGNORED)
         since = old.readings[0].read if old is not periods[0] else first
         yield wrong_answers(names, *(reading.read for reading in new.readings), since=since)

@@ -75,7 +75,8 @@ def find_lost_values(evidence: Evidence) -> Detection:
     early_losses, late_losses, gone, stale = [], [], set(), list[Occurrence]()
     for key, collection in _collections(evidence.history).items():
         lost, writes = _lost_values(collection, evidence), collection.writes
-        stale += () if evidence.may_lag else _stale_reads(collection, lost)
+        if not evidence.may_lag:
+            stale += _stale_reads(collection, lost)
         gone |= {(key, value) for value in lost}
         kept = [write for value, write in writes.items() if value not in lost and write.end < math.inf]
         earlier = _lost_earlier(collection, lost)
@@ -94,7 +95,8 @@ def find_lost_values(evidence: Evidence) -> Detection:
         operation = with_lists_changed(call, without_lost)
         if call.function == TRANSACTION:
             argument, result = without_lost_steps(operation.argument), without_lost_steps(operation.result)
-            history += [replace(operation, argument=argument, result=result)] if argument else []
+            if argument:
+                history.append(replace(operation, argument=argument, result=result))
         elif gone.isdisjoint(written_key_value_pairs(operation)):
             history.append(operation)
     losses = (name_losses(keys, evidence.history) for keys in (early_losses, late_losses))
@@ -108,8 +110,11 @@ def _lost_values(collection: _Collection, evidence: Evidence) -> set[Any]:
         lacked = {
             value for value in writes.keys() - frozenset().union(*final) if writes[value].end < math.inf
         }
-        unconfirmed = {value for value in lacked if writes[value].outcome is not Outcome.OK}
-        return lacked if evidence.is_loss_proven else set() if evidence.may_lag else unconfirmed
+        if evidence.is_loss_proven:
+            return lacked
+        if evidence.may_lag:
+            return set()
+        return {value for value in lacked if writes[value].outcome is not Outcome.OK}
     if evidence.may_lag and reads:
         last = reads[-1][1]
         newest = max((writes[value].begin for value in last & writes.keys()), default=-math.inf)
@@ -142,12 +147,18 @@ def name_losses(
         rows += [(row, kept_after(row[-1].end), kept_until(row[0].begin)) for row in _rows(key)]
     # One rollback of several keys can take a single write from each.
     whole = KeptAndLost([*chain(*(key.kept for key in keys))], [*chain(*(key.lost for key in keys))])
-    sizes = {id(write): size for row in _rows(whole) for size in [len({*row})] for write in row}
+    sizes: dict[int, int] = {}
+    for row in _rows(whole):
+        sizes |= dict.fromkeys(map(id, row), len({*row}))
     by_chance = terms.longest_by_chance([1] * sum(len(row) == 1 == sizes[id(row[0])] for row, *_ in rows))
     found, at = [], max(call.end for call in history if call.outcome is Outcome.OK)
     for row, next_at, earlier_until in rows:
-        is_all = earlier_until < next_at
-        possible = [terms.EMPTIED] * is_all + [terms.IGNORED] * (next_at == math.inf) + [terms.ROLLED_BACK]
+        possible = []
+        if earlier_until < next_at:
+            possible.append(terms.EMPTIED)
+        if next_at == math.inf:
+            possible.append(terms.IGNORED)
+        possible.append(terms.ROLLED_BACK)
         size = max(len(row), sizes[id(row[0])])
         if size > by_chance:
             names = possible[:1] if len(row) > 2 else possible

@@ -51,8 +51,10 @@ def find_old_register_values(evidence: Evidence) -> Detection:
     rows: dict[Hashable, list[_OldRead]] = {}
     for read in old:
         if read.read.function == "cas":
+            names = [terms.STALE_CAS, terms.ROLLED_BACK]
             # If only reads show the order of the writes, one of those may have been stale instead.
-            names = [terms.STALE_CAS, terms.ROLLED_BACK] + [terms.STALE] * (not read.newer)
+            if not read.newer:
+                names.append(terms.STALE)
             found.append(wrong_answers(names, read.read))
         elif not read.has_recovered:
             # A wipe of many keys can show in one read of each.
@@ -65,8 +67,12 @@ def _name_row(row: list[_OldRead], by_chance: float) -> Occurrence:
     """Name the bug behind reads of one old value, after which the newer values were never seen."""
     row = sorted(row, key=lambda old: old.read.end)
     reads, certain = [old.read for old in row], [old for old in row if old.newer]
-    is_ignoring = any(version.write.begin > reads[0].end for version in row[-1].newer)
-    loss = terms.EMPTIED if reads[0].result is None else terms.IGNORED if is_ignoring else terms.ROLLED_BACK
+    if reads[0].result is None:
+        loss = terms.EMPTIED
+    elif any(version.write.begin > reads[0].end for version in row[-1].newer):
+        loss = terms.IGNORED
+    else:
+        loss = terms.ROLLED_BACK
     is_blank = any(old.is_blank for old in row)
     if len(certain) > by_chance or any(old.read.phase == "final" for old in certain):
         names = [loss]
@@ -103,7 +109,8 @@ def _old_reads(operations: Operations, evidence: Evidence) -> Iterator[_OldRead]
             old.append(_OldRead(read, version, newer, has_recovered, is_blank, read is reads[-1][0]))
         else:
             version.needed_at = max(version.needed_at, read.begin)
-            current += [version] if version.known_at < read.begin else []
+            if version.known_at < read.begin:
+                current.append(version)
         if read.result is not None:
             readers.add(read.client)
     # The judge compares the replicas. Here, final reads count only if all of them lack a write.

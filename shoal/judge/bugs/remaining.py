@@ -23,7 +23,9 @@ FAMILIES = {
 def name_anomalies(judged: ModelVerdict) -> Iterator[Occurrence]:
     """Yield the forbidden anomalies of transactions. Their judge finds all kinds at once."""
     forbidden = {finding.sentence for finding in judged.verdict.findings}
-    for anomaly in judged.isolation.anomalies if judged.isolation else ():
+    if not judged.isolation:
+        return
+    for anomaly in judged.isolation.anomalies:
         if str(anomaly) in forbidden:
             is_stale = anomaly.name.endswith(("-realtime", "-process"))
             family = "stale" if is_stale else FAMILIES.get(anomaly.name, anomaly.name)

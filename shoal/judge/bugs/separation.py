@@ -73,8 +73,10 @@ class BugSeparation:
             replace(finding, names=_likeliest_first(occurrence or found[0], certain))
             for finding, occurrence in zip(own, shown, strict=True)
         ]
+        if not finds_all:
+            return named, []
         hidden = []
-        for occurrence in _examples(found, shown) if finds_all else ():
+        for occurrence in _examples(found, shown):
             names = _likeliest_first(occurrence, certain)
             operations = (*filter(None, [occurrence.since]), *occurrence.operations)
             hidden.append(
@@ -118,10 +120,9 @@ class BugSeparation:
         self._judged = judge(self._model, history, self._terms, self._ending if has_final_reads else None)
         if not self._judged.verdict.findings:
             # If all writes were lost, the judge only misses them.
-            self.doubts = (
-                *self._gaps,
-                *(self._judged.verdict.undecided if confirmed_writes(history) else ()),
-            )
+            self.doubts = tuple(self._gaps)
+            if confirmed_writes(history):
+                self.doubts += self._judged.verdict.undecided
         return not self._judged.verdict.findings
 
 

@@ -46,7 +46,9 @@ class WrittenValues:
     def __init__(self, history: Operations) -> None:
         self._writes: dict[tuple[Hashable, Any], list[Operation]] = {}
         for write in history:
-            for pair in written_key_value_pairs(write) if write.result is not False else ():
+            if write.result is False:
+                continue
+            for pair in written_key_value_pairs(write):
                 self._writes.setdefault(pair, []).append(write)
         self._keys = {value: key for key, value in self._writes}
         self._refused: set[int] = set()
@@ -78,7 +80,8 @@ def find_wrong_register_values(evidence: Evidence) -> Detection:
         has_value = read.function == "read" and read.outcome is Outcome.OK and read.result is not None
         if has_value and (name := written.bug_in(read, read.key, read.result)):
             found.append(wrong_answers([name], read))
-            invented += [read] if name != terms.REFUSED else []
+            if name != terms.REFUSED:
+                invented.append(read)
     return found, terms.without_answers(written.allowing_refused_writes(history), invented)
 
 

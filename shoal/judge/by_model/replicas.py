@@ -80,14 +80,12 @@ class ReplicaReadComparison:
 
     def count_differences(self) -> int:
         """Count the values that some replicas have and others lack, whether they were confirmed or not."""
-        contents = [
-            {
-                (key, value)
-                for key, read in reads.items()
-                for value in (read.result if self._model.has_lists else [read.result])
-            }
-            for reads in self.answers.values()
-        ]
+        contents = []
+        for reads in self.answers.values():
+            if self._model.has_lists:
+                contents.append({(key, value) for key, read in reads.items() for value in read.result})
+            else:
+                contents.append({(key, read.result) for key, read in reads.items()})
         everything = set().union(*contents)
         return sum(len(everything - content) for content in contents)
 

@@ -48,7 +48,8 @@ class SerialDatabaseModel(Model):
         """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
         is_answered = operation.outcome is Outcome.OK
         pairs = dict(state)
-        for kind, key, value in operation.result if is_answered else operation.argument:
+        steps = operation.result if is_answered else operation.argument
+        for kind, key, value in steps:
             if kind == "w":
                 pairs[key] = value
             elif kind == "append":
@@ -65,11 +66,12 @@ class SerialDatabaseModel(Model):
 
         The search for a serial order can ignore all other unanswered transactions.
         """
-        seen = {
-            (key, value)
-            for _, key, read in _committed_reads(answered)
-            for value in (read if self._has_lists and isinstance(read, tuple) else (read,))
-        }
+        seen: set[tuple[Any, Any]] = set()
+        for _, key, read in _committed_reads(answered):
+            if self._has_lists and isinstance(read, tuple):
+                seen.update((key, value) for value in read)
+            else:
+                seen.add((key, read))
         return [
             transaction
             for transaction in unanswered

@@ -202,9 +202,9 @@ class _CycleSearch:
                 continue
             visited.add((state, is_second))
             kinds = wanted.kinds if length else (wanted.first,)
-            for edge, to in self._outgoing_transitions(
-                state, ("rw", "hub") if is_second else kinds, is_apart=not wanted.is_adjacent
-            ):
+            if is_second:
+                kinds = ("rw", "hub")
+            for edge, to in self._outgoing_transitions(state, kinds, is_apart=not wanted.is_adjacent):
                 self._budget -= 1
                 if wanted.parts.get(to) != part:
                     continue

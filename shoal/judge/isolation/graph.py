@@ -124,9 +124,12 @@ class DependencyGraph:
             elif version == last and reader not in rest and rest:
                 self._add_edge(reader, Edge(hub, "rw", name, version))
             elif version == last and reader in rest:
-                for writer in rest if first < 0 else (first,):
-                    self._add_edge(reader, Edge(writer, "rw", name, version, rest[writer]))
-                first = reader if first < 0 else first
+                if first < 0:
+                    for writer, value in rest.items():
+                        self._add_edge(reader, Edge(writer, "rw", name, version, value))
+                    first = reader
+                else:
+                    self._add_edge(reader, Edge(first, "rw", name, version, rest[first]))
 
     def _add_real_time_edges(self, transactions: Mapping[int, Operation], committed: Collection[int]) -> None:
         """Connect each transaction to all transactions that began after it ended.

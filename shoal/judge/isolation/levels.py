@@ -105,7 +105,8 @@ def judge_isolation(operations: Iterable[Operation], *, has_lists: bool = True) 
     if not any(operation.outcome is Outcome.OK for operation in history):
         return Isolation((), ())
     found: dict[str, Anomaly] = {}
-    for finding in (judge_lists if has_lists else judge_registers)(history).findings:
+    of_values = judge_lists(history) if has_lists else judge_registers(history)
+    for finding in of_values.findings:
         if finding.kind in OF_VALUES and OF_VALUES[finding.kind] not in found:
             found[OF_VALUES[finding.kind]] = anomaly_from_finding(finding)
     keys = infer_versions(history, has_lists=has_lists)

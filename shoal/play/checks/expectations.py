@@ -240,7 +240,9 @@ def count_drops(snapshot: SwarmSnapshot) -> dict[str, int]:
 def _host_and_port(url: str) -> str:
     place = urlsplit(url if "://" in url else f"//{url}").netloc.rpartition("@")[2]
     has_port = ":" in place.rpartition("]")[2]
-    return place if has_port else f"{place}:{443 if url.startswith('https:') else 80}"
+    if has_port:
+        return place
+    return f"{place}:443" if url.startswith("https:") else f"{place}:80"
 
 
 def _normalize_address(address: str) -> str:

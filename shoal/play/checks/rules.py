@@ -95,7 +95,8 @@ def check_output_against_rule(
             history = read_history(_lines_for_rule(rule, printed, late_s))
             judged = _judge_with_model(rule, history)
             verdict = Verdict(judged.headlines, judged.verdict.undecided)
-            failed += [BugSeparation(rule.model, history, judged)] if verdict.findings else []
+            if verdict.findings:
+                failed.append(BugSeparation(rule.model, history, judged))
             if late_s and (finds_all_bugs or not failed):
                 failed += itertools.islice(
                     _check_per_client_order(rule, printed, late_s), None if finds_all_bugs else 1

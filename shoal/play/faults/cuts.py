@@ -22,7 +22,8 @@ class CutSides:
     def __init__(self, chaos: ScenarioChaos, scenario: Scenario) -> None:
         self._chaos = chaos
         sources = [name for traffic in scenario.traffic for name in traffic.source_containers]
-        sources += [HELPER] if scenario.compose else []
+        if scenario.compose:
+            sources.append(HELPER)
         entries = [traffic.to for traffic in scenario.traffic if traffic.system and traffic.to]
         entries += [name for name in sources if name in chaos.coordinators]  # such as mongos
         self._proxies = tuple(name for name in dict.fromkeys(entries) if name not in chaos.containers)

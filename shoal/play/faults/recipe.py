@@ -274,9 +274,9 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         targets = self._reserve_targets(names, at + lasts)
         if kind == "restart":
             return model.RestartStep(at=at, optional=True, **targets)
-        return (model.KillStep if kind == "kill" else model.PauseStep)(
-            at=at, lasts=lasts, optional=True, **targets
-        )
+        if kind == "kill":
+            return model.KillStep(at=at, lasts=lasts, optional=True, **targets)
+        return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
 
     def _random_duration_s(self, kind: RecipeKind) -> float:
         """Draw a duration on a logarithmic scale, because the system's timeouts are not known."""

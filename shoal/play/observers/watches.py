@@ -129,7 +129,10 @@ class WatchRecorder:
         outcome = await self._docker.execute(container, spec.command, spec.timeout)
         placed = self._docker.containers.get(container)
         is_slow = outcome.is_late and not (placed and self._is_away(placed.node))
-        (self._late.add if is_slow else self._late.discard)(key)
+        if is_slow:
+            self._late.add(key)
+        else:
+            self._late.discard(key)
         is_ok = outcome.code == 0
         streams = [stream for stream in outcome.streams if stream.strip() and is_ok] or [outcome.text]
         said = last_line(streams[0])

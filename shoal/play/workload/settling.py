@@ -206,7 +206,8 @@ class FinalReadRunner:
         """
         for number, key in enumerate(self._keys):
             request = Request(self._model.read, key=key)
-            for _ in range(len(self._recording.operations) if self._model.read_takes else 1):
+            reads_max = len(self._recording.operations) if self._model.read_takes else 1
+            for _ in range(reads_max):
                 read = await self._operations.send_and_record(client, request, phase)
                 if read.result is None:
                     break

@@ -251,7 +251,8 @@ class BackgroundTrafficRunner:
     async def _send_and_record(self, number: int, spec: ScenarioTraffic, due: float) -> None:
         sample = await self.send_unrecorded_request(number)
         wait_s = max(0.0, round(sample.at - due, 6))
-        self.rates[number].late += wait_s > max(spec.every_s, LATE_S)
+        if wait_s > max(spec.every_s, LATE_S):
+            self.rates[number].late += 1
         if len(self.samples) < SAMPLES_MAX:
             self.samples.append(sample)
             if spec.latency:

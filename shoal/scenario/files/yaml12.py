@@ -95,7 +95,8 @@ class Yaml12Loader(yaml.SafeLoader):
         if len(merges) > 1:
             raise _error_at(key, 'duplicate key "<<": write one list, as in `<<: [*a, *b]`')
         entries = [entry for entry in node.value if entry[0] is not key]
-        for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+        sources = value.value if isinstance(value, yaml.SequenceNode) else [value]
+        for source in sources:
             if not isinstance(source, yaml.MappingNode):
                 raise _error_at(key, "<< takes a mapping or a list of mappings, as in `<<: *member`")
             if source is node or source.end_mark is None or value.end_mark is None:

@@ -86,7 +86,9 @@ def hosts_by_site(scenario: Scenario) -> dict[str, tuple[str, ...]]:
     named: dict[str, str] = {}
     for site, hosts in given.items():
         _check_site_name(site, everyone)
-        for host in () if isinstance(hosts, int) else hosts:
+        if isinstance(hosts, int):
+            continue
+        for host in hosts:
             if host in named:
                 raise InvalidSites(("sites", site), f"{host} lies in {named[host]} already: name it once")
             if host not in everyone:

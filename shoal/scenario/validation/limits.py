@@ -56,7 +56,8 @@ def _range_problems(value: object, key: Key, allowed: tuple[float, float] | None
         case msgspec.Struct():
             yield from problems(value, key)
         case dict() | tuple():
-            for name, item in value.items() if isinstance(value, dict) else enumerate(value):
+            items = value.items() if isinstance(value, dict) else enumerate(value)
+            for name, item in items:
                 yield from _range_problems(item, (*key, name), allowed)
         case int() | float():
             unit = " s" if isinstance(value, Seconds) else ""

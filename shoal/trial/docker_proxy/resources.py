@@ -86,7 +86,8 @@ class ResourceRoutes:
         wanted, found = filters.parse(request.query_value("filters")), dict[str, Any]()
         passed = {name: values for name, values in wanted.items() if name not in ("label", "name")}
         for listed in await self._hosts.list_on_all(with_query(request, filters=json.dumps(passed))):
-            for real in listed if kind == "networks" else listed["Volumes"]:
+            resources = listed if kind == "networks" else listed["Volumes"]
+            for real in resources:
                 if (real.get("Labels") or {}).get(PROJECT_LABEL) != NAME or key_of(
                     self._state, kind, real["Name"]
                 ):

@@ -161,7 +161,8 @@ def _sites_of_run(
         earlier_writes, is_known = writes[scope], False
         if site.is_write and not site.is_blocking:
             writes[scope] += 1
-            places[scope] += not loop_turns.get(call)
+            if not loop_turns.get(call):
+                places[scope] += 1
             number, turn = places[scope], loop_turns.get(call, 0)
             is_late_turn = earlier_writes >= (FIRST_WRITES if kind else FIRST_UNREAD_WRITES)
             is_known = (
@@ -172,7 +173,8 @@ def _sites_of_run(
             if not is_known:
                 sizes[scope].add(call.request_size)
         place = _Place(link, kind, site.parent, site.is_one_way, call in fixtures, number, turn)
-        polls[link.caller] += site.is_blocking
+        if site.is_blocking:
+            polls[link.caller] += 1
         if (link, kind) in regular and place not in sites and not is_known:
             jobs[place] = 0 if site.parent else polls[link.caller]
             sites[place] = replace(

@@ -66,7 +66,10 @@ def _is_outage_behind(harm: Harm, found: TryFinding, case: Case) -> bool:
 def open_questions(harms: Sequence[Harm], remarks: Sequence[str], case: Case) -> Iterator[OpenQuestion]:
     """Describe the harm that its experiment has not explained. ``remarks`` say why no cause was found."""
     for harm in harms:
-        name, summary = (_lasting_failure if harm.effect == "no-recovery" else _wrong_data)(harm, case)
+        if harm.effect == "no-recovery":
+            name, summary = _lasting_failure(harm, case)
+        else:
+            name, summary = _wrong_data(harm, case)
         seen = Unexplained(
             id=name,
             summary=summary.replace(TESTS, case.name_of_tests),

@@ -123,7 +123,9 @@ def require_published_ports_free(project: DeployableComposeProject, warn: Callab
         if row.is_serving and str(row.address) in _AT_LOCALHOST
     }
     for name, service in project.services_in_dependency_order.items():
-        for port in service.get("ports", ()) if project.hosts_of(name) else ():
+        if not project.hosts_of(name):
+            continue
+        for port in service.get("ports", ()):
             number = str(port.get("published", ""))  # of a range, Docker takes any free port
             if number.isdecimal() and (port.get("protocol", "tcp"), int(number)) in busy:
                 raise Unsupported(

@@ -100,14 +100,15 @@ class StopsOfTests:
             down = [
                 one for one in project.containers_of(name) if one in containers and not self.is_held_down(one)
             ]
-            for other, how in service.get("depends_on", {}).items() if down else ():
+            if not down:
+                continue
+            for other, how in service.get("depends_on", {}).items():
                 if how["condition"] == COMPLETED and other in project.services_in_dependency_order:
                     await self._wait_for(other, ends=True)
             for container in down:
                 with suppress(EngineApiError):  # the wait below reports it
                     await docker.change_state(container, "start")
-            if down:
-                await self._wait_for(name, ends=False)
+            await self._wait_for(name, ends=False)
 
     async def _wait_for(self, service: str, *, ends: bool) -> None:
         stage = self.stage
@@ -118,10 +119,11 @@ class StopsOfTests:
             async with asyncio.timeout(self.settle_s):
                 await self.services.runner.wait_for_service(stage.run.docker, service, ends=ends)
                 addresses = await stage.addresses()
-                for container in stage.project.containers_of(service) if ports and not ends else ():
-                    for address in addresses.get(container, [])[:1]:
-                        while not await stage.is_listening(address, ports[-1]):
-                            await stage.sleep(POLL_S)
+                if ports and not ends:
+                    for container in stage.project.containers_of(service):
+                        for address in addresses.get(container, [])[:1]:
+                            while not await stage.is_listening(address, ports[-1]):
+                                await stage.sleep(POLL_S)
 
     def _on_clock_of_stage(self, at: float) -> float:
         return at - time.monotonic() + self.stage.now()

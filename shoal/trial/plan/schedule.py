@@ -124,13 +124,14 @@ class Schedule:
         if len(self.copies) == 1:
             return False
         elsewhere = [other for other, owner in self._under_way.items() if owner != copy]
+        if copy != FIRST_COPY:  # the first copy makes whatever is pending, so it must not wait for that
+            elsewhere += self.pending
         order = list(Method)
         return any(
             other.method in SIMPLE_CAUSES
             and order.index(other.method) < order.index(experiment.method)
             and not set(services).isdisjoint(other.services)
-            # The first copy makes whatever is pending, so it must not wait for that.
-            for other in (elsewhere if copy == FIRST_COPY else [*elsewhere, *self.pending])
+            for other in elsewhere
         )
 
     def is_first_copy_losing_reply(self, experiment: Experiment) -> bool:

@@ -322,8 +322,9 @@ class Stage:
         container = "" if tester == TESTS else next(iter(self.project.containers_of(tester)))
         requests = as_calls(served, tester, container)
         self._has_inner_application |= bool(requests) and have_caused_calls(requests, run.requests)
-        for request in requests if self._has_inner_application else ():
-            self.calls.add_call(request)
+        if self._has_inner_application:
+            for request in requests:
+                self.calls.add_call(request)
 
     def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
         """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""

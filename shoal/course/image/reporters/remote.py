@@ -65,7 +65,10 @@ class Worker:
         for argument, new in zip(mutable, changed, strict=False):
             if type(new) is type(argument):
                 argument.clear()
-                (argument.extend if isinstance(argument, list) else argument.update)(new)
+                if isinstance(argument, list):
+                    argument.extend(new)
+                else:
+                    argument.update(new)
         if kind == "raise":
             raise value
         return value

@@ -176,8 +176,9 @@ def _follow_unittest() -> None:
 
     def run(suite: unittest.TestSuite, *arguments: Any, **keywords: Any) -> Any:
         nonlocal depth
-        for test in _tests_in(suite) if depth == 0 else ():
-            report("plan", test.id())
+        if depth == 0:
+            for test in _tests_in(suite):
+                report("plan", test.id())
         depth += 1
         try:
             return run_suite(suite, *arguments, **keywords)

@@ -71,4 +71,6 @@ def paths_to_mount(path: str) -> list[Path]:
     """Return the paths that a jail must mount for this Node.js; nvm and conda install it under $HOME."""
     libraries = Path(path).resolve().parent.parent / "lib"
     has_own = not libraries.is_relative_to("/usr") and any(libraries.glob("libnode.so*"))
-    return [Path(path), *([libraries] if has_own else [])]
+    if has_own:
+        return [Path(path), libraries]
+    return [Path(path)]

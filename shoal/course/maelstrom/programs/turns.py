@@ -143,7 +143,10 @@ class ShimChannel:
             except TimeoutError:
                 # A program that waits for a processor is not charged for that time.
                 before, used_s = used_s, cpu_seconds_if_runnable(self._pid)
-                self._spent_s += POLL_S if used_s is None else used_s - (used_s if before is None else before)
+                if used_s is None:
+                    self._spent_s += POLL_S
+                elif before is not None:
+                    self._spent_s += used_s - before
             if self._spent_s > self._timeout_s:
                 raise ProgramAborted(f"has computed for {self._timeout_s:.0f} s without waiting for anything")
         step = bytes(self._received[:end])

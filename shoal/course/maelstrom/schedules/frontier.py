@@ -56,7 +56,8 @@ class ScheduleFrontier:
 
 def count_choices(schedule: Schedule) -> int:
     """Return how many choices make up a schedule: one for each fault, and one for each early end."""
-    return sum(1 + bool(fault.until) for fault in schedule)
+    early_ends = [fault for fault in schedule if fault.until]
+    return len(schedule) + len(early_ends)
 
 
 def _children(schedule: Schedule, actions: Sequence[Action]) -> Iterator[tuple[_Group, Schedule]]:

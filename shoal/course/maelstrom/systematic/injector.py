@@ -123,7 +123,12 @@ class ScheduleInjector:
             return True
         if is_client(source):
             self._listed.clear()
-        receiver = "a client" if is_client(target) else "itself" if source == target else "another"
+        if is_client(target):
+            receiver = "a client"
+        elif source == target:
+            receiver = "itself"
+        else:
+            receiver = "another"
         kinds = (*self._message_kinds(source, target), *self._node_kinds(source, target in nodes - {source}))
         fault = self._count_action(source, target, f"{_shape_of(message)} to {receiver}", kinds)
         if fault is None:

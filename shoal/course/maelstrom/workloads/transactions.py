@@ -142,9 +142,8 @@ def _validate_response_operations(asked: Steps, answered: list[Any], *, has_list
                 f"the answer to {short_repr(list(question))} has another value: {short_repr(answer)}"
             )
         read = tuple(answer[2]) if isinstance(answer[2], list) else answer[2]
-        if any(
-            isinstance(element, (list, dict)) for element in (read if isinstance(read, tuple) else (read,))
-        ):
+        elements = read if isinstance(read, tuple) else (read,)
+        if any(isinstance(element, (list, dict)) for element in elements):
             raise MalformedMessage(
                 f"the answer to {short_repr(list(question))} is {short_repr(answer)}: values are numbers"
             )

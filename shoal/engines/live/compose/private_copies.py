@@ -110,7 +110,9 @@ class PrivateCopies:
         """Return the paths that services can write. A container that only runs her tests is no service."""
         tester = self._policy.tester
         is_only_tests = tester in project.model["services"] and only_waits(project.model["services"][tester])
-        tests = (*project.idle, *([tester] if is_only_tests else []))
+        tests = list(project.idle)
+        if is_only_tests:
+            tests.append(tester)
         sources = [
             bind.source
             for bind in binds_to_protect(project)

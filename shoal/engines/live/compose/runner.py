@@ -231,9 +231,10 @@ class ComposeProjectRunner:
         self._volumes = await volumes_by_host(self.project, testbed, self._warn)
         for node in self._volumes:
             await self._warn_if_subnets_overlap_gwbridge(node)
-            for name in self.project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
-                self._log(f"Building {name} on {node}")
-                await self._run_compose(node, "build", name)
+            if self._builds:
+                for name in self.project.services_to_build_on_host(node, dockerfiles):
+                    self._log(f"Building {name} on {node}")
+                    await self._run_compose(node, "build", name)
         self.copies = copies = PrivateCopies(self.project, testbed, self._policy)
         await copies.make()
         self.project = copies.project_with_copies(self.project.idle)
@@ -300,8 +301,9 @@ class ComposeProjectRunner:
                 await process.wait()
         text = without_terminal_codes(output.decode(errors="replace"))
         # The output of a build holds the warnings of its own programs, such as pip.
-        for warning in parse_compose_warnings(text) if arguments[0] != "build" else ():
-            self._warn(warning)
+        if arguments[0] != "build":
+            for warning in parse_compose_warnings(text):
+                self._warn(warning)
         if process.returncode:
             _log_output_tail(text, self._log)
             raise ProjectStartFailed(
@@ -321,13 +323,15 @@ class ComposeProjectRunner:
             replica = idle_definition(replica) if service in self.project.idle else replica
             options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
             options += ["--detach" if count == len(here) else "--no-start"]
-            options += ["--no-recreate"] if count > 1 else []
+            if count > 1:
+                options.append("--no-recreate")
             output = await self._run_compose(node, "up", *options, service, services={service: replica})
             for warning in parse_engine_warnings(output, service):
                 # `image: nginx` is no mistake, so it must not fail a script that treats warnings as errors.
-                (self._log if warning == latest_stand_in_warning(service, replica["image"]) else self._warn)(
-                    warning
-                )
+                if warning == latest_stand_in_warning(service, replica["image"]):
+                    self._log(warning)
+                else:
+                    self._warn(warning)
         for number, (name, container) in enumerate(here.items(), start=1):
             try:
                 await api.send(self._testbed, node, api.containers.rename(f"{NAME}-{service}-{number}", name))

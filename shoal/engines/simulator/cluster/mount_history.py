@@ -106,7 +106,9 @@ class MountHistory:
 
     def look_after_step(self, writable: Collection[Path]) -> None:
         """Note what programs have written through the mounts ``writable``. A replay writes that again."""
-        for source in self._listings if self._has_looked else ():
+        if not self._has_looked:
+            return
+        for source in self._listings:
             if any(source.is_relative_to(other) or other.is_relative_to(source) for other in writable):
                 self._written[source].update(self._changed_paths(source))
 
@@ -210,7 +212,8 @@ class MountHistory:
         for folder in entry.unfollowed:
             wanted |= {path: state_of(path, status) for path, status in walk(folder)}
         states: dict[Path, FileState | None] = {}
-        for complete in [source] if entry.is_first else map(Path, entry.unfollowed):
+        complete_folders = [source] if entry.is_first else [Path(folder) for folder in entry.unfollowed]
+        for complete in complete_folders:
             states |= {Path(path): None for path, _ in walk(copy / complete.relative_to(source))}
         states |= {copy / Path(path).relative_to(source): state for path, state in wanted.items()}
         for path, state in sorted(states.items()):

@@ -28,7 +28,8 @@ class OutputForwarder:
         """Forward output that Python code has written."""
         if call.stream == 2:
             self._last_errors = (self._last_errors + call.data[-LINE_BYTES_MAX:])[-LINE_BYTES_MAX:]
-        (self._process.stdout if call.stream == 1 else self._process.stderr).write(call.data)
+        stream = self._process.stdout if call.stream == 1 else self._process.stderr
+        stream.write(call.data)
 
     def forward_native_output(self) -> None:
         """Forward what C code has written to the real file descriptors 1 and 2.

@@ -110,7 +110,8 @@ class NetworkIsolationInvariant(Invariant):
     def _describe_wrong_delivery(self, node: str, hop: ObservedFrameHop) -> tuple[str, str] | None:
         """Return the cause and the message if a frame must not be delivered here; otherwise None."""
         places = self._origins_of_frame(hop.frame)
-        self._unchecked += self._has_forgotten and not places
+        if self._has_forgotten and not places:
+            self._unchecked += 1
         if places and (node, hop.segment_name) not in places and (ANYWHERE, hop.segment_name) not in places:
             sent = ", ".join(f"{segment} on {where or 'any host'}" for where, segment in places)
             return "other segment", (

@@ -126,7 +126,7 @@ class LinearizabilityInvariant(Invariant):
                 yield place, use("take", holder)
             else:
                 reserved = self._reserved.get(place)
-                yield place, use("release", gone | ({reserved} if reserved else set()))
+                yield place, use("release", gone | {reserved} if reserved else gone)
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         for node in snapshot.frozen:

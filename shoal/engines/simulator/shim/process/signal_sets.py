@@ -85,7 +85,10 @@ def _wait_for_signal(wanted: set[int], until: float | None) -> int | None:
         blocked.intersection_update(before)
     if not signum:
         return None
-    (pending if signum in pending else simulation.signals).remove(signum)
+    if signum in pending:
+        pending.remove(signum)
+    else:
+        simulation.signals.remove(signum)
     return signum
 
 
