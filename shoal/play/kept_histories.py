@@ -132,7 +132,11 @@ def _judge_stored_workload(
     )
     recording.stopped, recording.cannot_be_judged = basis.stopped, basis.has_leftovers
     recording.unwritten_values = list(basis.unwritten_values)
-    recovery = Verdict(tuple(Finding("recovery", *failure, (), kept.name) for failure in basis.not_recovered))
+    recovery = Verdict(
+        tuple(
+            Finding("recovery", missed.sentence, missed.at, (), kept.name) for missed in basis.not_recovered
+        )
+    )
     if basis.has_final_reads:
         recording.ending = FinalState(
             settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled, is_intact=basis.is_intact

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Verdict
 from shoal.play.checks.at_risk import with_spared_files, with_write_counts_around_faults
 from shoal.play.checks.automatic.disturbances import ApiRequest
-from shoal.play.checks.automatic.observer import ProgramObserver
+from shoal.play.checks.automatic.observer import EndedCommand, ProgramObserver, SeenEnd
 from shoal.play.checks.durability import DurabilityDoubts
 from shoal.play.checks.workload_history import judge_workload
 from shoal.play.log import RunLog
@@ -77,7 +77,7 @@ class ScriptActivityTracker:
 
     def mark_container_exit_seen(self, container: str) -> None:
         """Record that the script has seen a container exit, which the script then judges itself."""
-        self._automatic.script.seen_ends.append((container, self._automatic.testbed.now()))
+        self._automatic.script.seen_ends.append(SeenEnd(container, self._automatic.testbed.now()))
 
     def record_api_request(self, method: str, path: str, body: object) -> None:
         """Record that the script has sent a raw Engine API request that changes something."""
@@ -105,7 +105,7 @@ class ScriptActivityTracker:
         """Record that the script has run a command in a container, which may have stopped a program."""
         step = ExecStep(at=Seconds(began), container=container, command=command)
         self._durability.add_command(command)
-        self._automatic.script.commands.append((step, self._automatic.testbed.now()))
+        self._automatic.script.commands.append(EndedCommand(step, self._automatic.testbed.now()))
 
     def get_step_result_and_clear_failure(self, number: int) -> StepResult:
         """Return the result of a step, and remove any failure of the step from the run's verdict.

@@ -14,7 +14,7 @@ from shoal.play.faults.counter import FaultEffectCounter
 from shoal.play.faults.damage import damage_file
 from shoal.play.faults.lateness import LatenessObserver
 from shoal.play.faults.lifecycle import LifecycleStepExecutor
-from shoal.play.faults.record import Fault, FaultHistory
+from shoal.play.faults.record import Fault, FaultHistory, NodeInjection
 from shoal.play.local_command import LocalCommands
 from shoal.play.progress import WaitStepExecutor
 from shoal.scenario.schema import model
@@ -172,7 +172,7 @@ class StepExecutor:
         fault.step, fault.as_written = aimed, step
         warnings = [note] if (note := describe_outsiders(node_groups_of(aimed), topology)) else []
         for node, injection in fault_injection_requests(aimed, self._testbed.node_names(), homes):
-            fault.injections.append((node, injection))
+            fault.injections.append(NodeInjection(node, injection))
             fault.planes = tuple(dict.fromkeys((*fault.planes, *injection.scope.planes)))
             if warning := await self._testbed.inject_fault(node, injection):
                 fault.warnings.append(warning)

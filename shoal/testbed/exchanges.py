@@ -32,6 +32,9 @@ SLOW_S = 0.05
 """An exchange that takes at least this long is shown with its duration."""
 SWARM, OWN = "swarm store", "own store"
 
+type RequestSubject = str | Transaction | WatchEventBatch
+"""A text is a key, a prefix, or words to show after the verb."""
+
 
 @dataclass(frozen=True, slots=True)
 class StoreTransactionRecord:
@@ -60,9 +63,9 @@ class NodeRequestRecord(msgspec.Struct, frozen=True):
     to: str
     """SWARM, OWN, or the name of another node."""
     verb: str
-    about: object = ""
-    """A key, a prefix, a Transaction, a WatchEventBatch, or text to show after the verb."""
+    about: RequestSubject = ""
     answer: object = None
+    """Whatever the request has returned, such as a CommitResult or a revision."""
     problem: str = ""
     """The error message, if there was no response."""
     unsure: bool = False
@@ -134,7 +137,7 @@ def describe_request_and_response(exchange: NodeRequestRecord) -> str:
     return f"{asked} ->{late} {_describe_response(exchange)}"
 
 
-def _describe_request(about: object) -> str:
+def _describe_request(about: RequestSubject) -> str:
     match about:
         case WatchEventBatch():
             return f"of revision {about.revision}: " + _describe_puts_and_deletes(

@@ -7,7 +7,7 @@ message names the world that can.
 import socket
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from shoal.judge.verdict import Verdict
 from shoal.node.chaos.faults import FaultInjectionRequest
@@ -42,6 +42,13 @@ class StepFailed(Exception):
         self.facts, self.output = facts, output
 
 
+class Streams(NamedTuple):
+    """The two outputs of a command."""
+
+    stdout: str
+    stderr: str
+
+
 @dataclass(frozen=True, slots=True)
 class Outcome:
     """The result of a command in a container."""
@@ -53,7 +60,7 @@ class Outcome:
     """The command has certainly not started."""
     is_late: bool = field(default=False, compare=False)
     """The caller stopped waiting for it."""
-    apart: tuple[str, str] | None = field(default=None, compare=False)
+    apart: Streams | None = field(default=None, compare=False)
     """The stdout and the stderr of a command. ``text`` has the lines of both."""
     status: int = field(default=0, compare=False)
     """The wrong HTTP status that a fetch has got; otherwise 0."""

@@ -7,6 +7,7 @@ not decide a verdict.
 import itertools
 import re
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from shoal.node.text import without_terminal_codes
 
@@ -59,7 +60,14 @@ def _without_dumped_fields(lines: Sequence[str]) -> list[str]:
     return kept[::-1]
 
 
-def line_explaining_exit(lines: Sequence[tuple[float, str]]) -> str:
+class TimedLine(NamedTuple):
+    """A line of a program's output."""
+
+    at: float
+    text: str
+
+
+def line_explaining_exit(lines: Sequence[TimedLine]) -> str:
     """Return the output line that best explains why a program exited.
 
     ``lines`` holds (time, text) pairs. The result is an error printed at the very end of the output or, if
@@ -72,7 +80,7 @@ def line_explaining_exit(lines: Sequence[tuple[float, str]]) -> str:
     return error or without_terminal_codes(last_line)[:LENGTH_MAX]
 
 
-def report_around(message: str, lines: Sequence[tuple[float, str]]) -> str:
+def report_around(message: str, lines: Sequence[TimedLine]) -> str:
     """Return the line that holds ``message``, with the neighbours that tell its error from others.
 
     Those are stack frames and further error lines. A short line, such as "Aborting", also gets the lines

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from shoal.node.text import without_terminal_codes
-from shoal.testbed.last_error import LENGTH_MAX, LINES_MAX
+from shoal.testbed.last_error import LENGTH_MAX, LINES_MAX, TimedLine
 
 EXIT_WITHIN_S = 5.0
 """A program that runs for longer than this after a report has survived the error."""
@@ -45,7 +45,7 @@ class _ReportForm(NamedTuple):
     exit_within_s: float = EXIT_WITHIN_S
 
 
-def find_panic(lines: Sequence[tuple[float, str]], exit_code: int, exited_at: float) -> str:
+def find_panic(lines: Sequence[TimedLine], exit_code: int, exited_at: float) -> str:
     """Return the error line of the report with which a program ended, or "" if there is no report.
 
     ``lines`` holds the program's last non-empty lines, at most LINES_MAX, as (time, text) pairs.

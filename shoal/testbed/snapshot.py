@@ -6,6 +6,7 @@ field that the current engine cannot provide is None or empty, and the invariant
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 SWARM = "swarm"
 """The scope of networks that all nodes share."""
@@ -36,6 +37,15 @@ class EndpointSnapshot:
         return tuple(address for address in (self.address, self.address6) if address)
 
 
+class ServicePort(NamedTuple):
+    """A port that a service publishes."""
+
+    protocol: str
+    number: int
+    mode: str
+    """Either "ingress" or "host"."""
+
+
 @dataclass(frozen=True, slots=True)
 class ServiceSnapshot:
     """A service as it is recorded in the store."""
@@ -46,8 +56,7 @@ class ServiceSnapshot:
     """Network id -> its virtual address, without prefix length."""
     replicas: int | None = None
     """Its fixed replica count; None if the number depends on the nodes, or on how tasks exit."""
-    ports: tuple[tuple[str, int, str], ...] = ()
-    """The published ports: protocol, number, and "ingress" or "host"."""
+    ports: tuple[ServicePort, ...] = ()
     constraints: tuple[str, ...] = ()
     update: str = ""
     """The state of its last update: "updating", "completed", "paused" ...; "" if there was none."""

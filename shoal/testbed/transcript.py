@@ -20,6 +20,7 @@ from shoal.scenario.results.result import Line
 from shoal.testbed import last_error
 from shoal.testbed.contacts import Contact, ContactCollector
 from shoal.testbed.exits import STOPPED, ProgramExit
+from shoal.testbed.last_error import TimedLine
 from shoal.testbed.panics import find_panic
 
 CONTAINER_LINES_MAX = 1_000_000
@@ -125,8 +126,8 @@ class _ContainerLog:
     was_healthy: bool = False
     was_healthy_in_this_run: bool = False
     exits: list[ProgramExit] = field(default_factory=list)
-    last_lines: deque[tuple[float, str]] = field(default_factory=lambda: deque(maxlen=last_error.LINES_MAX))
-    """The last lines since the program's latest start, with their times."""
+    last_lines: deque[TimedLine] = field(default_factory=lambda: deque(maxlen=last_error.LINES_MAX))
+    """The last lines since the program's latest start."""
 
 
 class ContainerOutputCollector:
@@ -244,7 +245,7 @@ class ContainerOutputCollector:
             exits=tuple(end._replace(started=end.started - start, at=end.at - start) for end in log.exits),
             running_since=None if log.running_since is None else log.running_since - start,
             was_healthy=log.was_healthy,
-            last_lines=tuple(line for _, line in log.last_lines),
+            last_lines=tuple(line.text for line in log.last_lines),
             node=log.node,
             assertion_file=log.named.assertion_file,
             container_id=log.named.container,
@@ -288,7 +289,7 @@ class ContainerOutputCollector:
             text = _decode_line(line)
             log.lines += 1
             if text:
-                log.last_lines.append((at, text))
+                log.last_lines.append(TimedLine(at, text))
             self._lines.append((at, late_s, log, text))
 
     def _truncate_log(self, log: _ContainerLog, reason: str) -> None:
@@ -317,7 +318,7 @@ class ContainerOutputCollector:
             was_healthy=log.was_healthy_in_this_run,
             wrote_stderr_last=bool(last_lines) and not log.wrote_stdout_last,
             error_report=last_error.report_around(message, last_lines),
-            last_line=last_lines[-1][1][: last_error.LENGTH_MAX] if last_lines else "",
+            last_line=last_lines[-1].text[: last_error.LENGTH_MAX] if last_lines else "",
         )
         if not end.is_stopped:
             self.own_exits += 1

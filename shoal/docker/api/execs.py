@@ -6,6 +6,7 @@ from http import HTTPStatus
 from shoal.docker.api import containers
 from shoal.docker.api.call import Call, Document, json_as
 from shoal.docker.api.errors import CommandNotStarted, EngineApiError, with_container_name
+from shoal.testbed.interface import Streams
 from shoal.testbed.response import Response
 lazy from shoal.node.api.frames import SYSTEM_ERROR, demultiplex_text
 lazy from shoal.node.model.output import STDERR, STDOUT
@@ -79,7 +80,7 @@ async def execute(
         return Outcome(
             code if code in (NOT_EXECUTABLE_CODE, NOT_FOUND_CODE) else -1, demultiplex_text(output)
         )
-    apart = demultiplex_text(output, [STDOUT]), demultiplex_text(output, [STDERR])
+    apart = Streams(demultiplex_text(output, [STDOUT]), demultiplex_text(output, [STDERR]))
     return Outcome(-1 if code is None else code, demultiplex_text(output), apart=apart)
 
 

@@ -11,7 +11,7 @@ from shoal.docker.api.containers import ListedContainer
 from shoal.docker.api.errors import EngineApiError
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
-from shoal.scenario.results.result import Outage, ServiceResult
+from shoal.scenario.results.result import Outage, ServiceResult, StateChange
 from shoal.testbed.interface import Testbed
 
 POLL_S = 0.25
@@ -40,7 +40,7 @@ def with_updated_state_and_outages(service: ServiceResult, state: str, at: float
         if state in UP:
             outages = (*outages[:-1], replace(outages[-1], ended=at))
         elif state != service.state:
-            later = (*outages[-1].later[: STATES_MAX - 1], (at, state))
+            later = (*outages[-1].later[: STATES_MAX - 1], StateChange(at, state))
             outages = (*outages[:-1], replace(outages[-1], later=later))
     elif state not in UP and (service.state in UP or (not service.state and state != DONE)):
         outages = (*outages, Outage(began=at, why=state))

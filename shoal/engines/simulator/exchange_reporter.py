@@ -9,10 +9,10 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.kvstore.errors import StoreError, WriteOutcomeUnknown
-from shoal.kvstore.store import Store, WatchEventBatch
+from shoal.kvstore.store import Store, Transaction, WatchEventBatch
 from shoal.kvstore.wrapper import StoreWrapper
 from shoal.node.interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeUnreachable
-from shoal.testbed.exchanges import NodeRequestRecord
+from shoal.testbed.exchanges import NodeRequestRecord, RequestSubject
 
 ABOUT = {"grant": "for {:g} s", "renew": "lease {}", "revoke": "lease {}", "compact": "to revision {}"}
 """Format strings for the store operations whose argument is a bare number."""
@@ -28,7 +28,7 @@ class NodeRequestTracer:
         self._clock = clock
 
     async def await_and_trace_request[Answer](
-        self, to: str, verb: str, about: object, work: Awaitable[Answer]
+        self, to: str, verb: str, about: RequestSubject, work: Awaitable[Answer]
     ) -> Answer:
         """Await the request ``work``, report it with its response or error, and return the response.
 
@@ -64,7 +64,7 @@ class TracingStore(StoreWrapper):
         self, operation: Callable[[Argument], Awaitable[Answer]], argument: Argument
     ) -> Answer:
         verb = operation.__name__
-        about = ABOUT[verb].format(argument) if verb in ABOUT else argument
+        about = argument if isinstance(argument, Transaction) else ABOUT.get(verb, "{}").format(argument)
         return await self._reporter.await_and_trace_request(self.name, verb, about, operation(argument))
 
     @asynccontextmanager

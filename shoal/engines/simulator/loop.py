@@ -20,7 +20,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Mapping
 from contextvars import Context
 from heapq import heappop, heappush
-from typing import Any
+from typing import Any, NamedTuple
 
 from shoal.engines.simulator.task_owner import NodeTaskContext, node_task_context_of
 from shoal.node.interfaces import Timer
@@ -154,20 +154,27 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         return owner in self._frozen
 
 
+class _Goal(NamedTuple):
+    """When a loop pauses: at a virtual time, or earlier once ``is_enough()``."""
+
+    at: float
+    is_enough: Callable[[], bool]
+
+
 class PausableVirtualTimeLoop(VirtualTimeLoop):
     """An event loop on virtual time that can be run up to a given time, and continued later.
 
     Before it pauses, it runs all callbacks that are due at the current virtual time.
     """
 
-    _goal: tuple[float, Callable[[], bool]] | None = None
+    _goal: _Goal | None = None
 
     def run_until(self, at: float, is_enough: Callable[[], bool] = lambda: False) -> None:
         """Run the loop until the virtual time ``at``, or until ``is_enough()`` returns True.
 
         ``is_enough`` is checked whenever the clock is about to advance.
         """
-        self._goal = at, is_enough
+        self._goal = _Goal(at, is_enough)
         try:
             self.run_forever()
         finally:

@@ -16,6 +16,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import CABLE_PORT, DATA_PORT
@@ -46,6 +47,14 @@ class Latency:
         return self.floor_s + rng.random() * self.spread_s
 
 
+class _WaitingDatagram(NamedTuple):
+    """A datagram that has arrived, and that its node has yet to read."""
+
+    channel: Channel
+    source: str
+    datagram: bytes
+
+
 @dataclass(slots=True, eq=False)
 class NodeTransportState:
     """The state that the simulated network keeps for one node.
@@ -58,7 +67,7 @@ class NodeTransportState:
     receive: Receive | None = None
     answers: ControlRpcHandler | None = None
     frozen: bool = False
-    waiting: list[tuple[Channel, str, bytes]] = field(default_factory=list)
+    waiting: list[_WaitingDatagram] = field(default_factory=list)
     waiting_bytes: dict[Channel, int] = field(default_factory=dict)
     lost: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the node goes down."""
@@ -224,7 +233,7 @@ class Transport:
             self.buffer_full[destination] = self.buffer_full.get(destination, 0) + 1
             return
         node.waiting_bytes[channel] = taken
-        node.waiting.append((channel, source, datagram))
+        node.waiting.append(_WaitingDatagram(channel, source, datagram))
 
     @property
     def unaccounted_datagram_count(self) -> int:

@@ -18,6 +18,7 @@ from shoal.play.workload.checkups import time_of_loss
 from shoal.play.workload.recording import WorkloadRecording
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.workload_result import (
+    MissedRecovery,
     OperationResult,
     UnwrittenValue,
     WorkloadResult,
@@ -229,7 +230,7 @@ def _collect_verdict_inputs(recording: WorkloadRecording, recovery: Verdict) -> 
         unsettled=ending.unsettled if ending else "",
         is_intact=bool(ending and ending.is_intact),
         may_differ=bool(spec.may_differ),
-        not_recovered=tuple((finding.sentence, finding.at) for finding in recovery.findings),
+        not_recovered=tuple(MissedRecovery(finding.sentence, finding.at) for finding in recovery.findings),
     )
 
 

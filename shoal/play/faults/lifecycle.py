@@ -217,7 +217,7 @@ class LifecycleStepExecutor:
     async def _inject_active_faults(self, node: str) -> None:
         """Give a node that has started the rest of each fault, because it keeps them only in memory."""
         for fault in self._record.active_faults():
-            for injection in [injection for name, injection in fault.injections if name == node]:
+            for injection in [part.request for part in fault.injections if part.node == node]:
                 left_s = min(fault.expires - self._testbed.now(), injection.duration_s)
                 if fault.ended is None and left_s > ROUNDING_S:
                     await self._testbed.inject_fault(node, replace(injection, duration_s=left_s))

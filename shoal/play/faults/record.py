@@ -9,6 +9,7 @@ import math
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from shoal.docker.deployment.commands import TrackedContainer
 from shoal.node.chaos.faults import FaultInjectionRequest
@@ -23,6 +24,13 @@ from shoal.testbed.interface import PowerFailureDataLoss
 FAULTS_MAX = 100_000
 """How many faults are kept. Beyond this number the oldest are dropped, and the run is undecided."""
 ROUNDING_S = 1e-6
+
+
+class NodeInjection(NamedTuple):
+    """One node's part of a fault."""
+
+    node: str
+    request: FaultInjectionRequest
 
 
 @dataclass(slots=True, eq=False)
@@ -54,7 +62,7 @@ class Fault:
     """Whether the fault is a kill that still waits for its crash point."""
     is_over: asyncio.Event = field(default_factory=asyncio.Event)
     planes: tuple[Plane, ...] = ()
-    injections: list[tuple[str, FaultInjectionRequest]] = field(default_factory=list)
+    injections: list[NodeInjection] = field(default_factory=list)
     """What each node must apply, also after a restart."""
     shares: list[FaultOnNode] = field(default_factory=list)
     touched: Callable[[], int] = lambda: 1

@@ -165,8 +165,10 @@ class _StoreInspector:
 
     async def with_proxies(self, found: FoundStore, stores: Sequence[FoundStore]) -> FoundStore:
         """Add the containers through which a write reaches a store."""
+        if found.problem:
+            return found
         placed = {name for store in stores for name in (*store.members, *store.coordinators)}
-        for name in [] if found.problem else [name for name in self._finder.names if name not in placed]:
+        for name in [name for name in self._finder.names if name not in placed]:
             if not await self._may_be_proxy(name, found):
                 continue
             spec = ScenarioTraffic(source=(name,), to=name, system=found.system, model="set")

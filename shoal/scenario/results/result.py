@@ -1,7 +1,7 @@
 """Defines the result of a scenario, for reports and JSON. Times are seconds since the timeline began."""
 
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -55,6 +55,13 @@ class StepResult(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.what}: ok"
 
 
+class StateChange(NamedTuple):
+    """A state that a container has entered during an outage."""
+
+    at: float
+    state: str
+
+
 class Outage(msgspec.Struct, frozen=True, kw_only=True):
     """A time in which a container did not run, or was not healthy."""
 
@@ -63,8 +70,8 @@ class Outage(msgspec.Struct, frozen=True, kw_only=True):
     """None if it did not come back."""
     why: str
     """Its state at the beginning of this time."""
-    later: tuple[tuple[float, str], ...] = ()
-    """Later states during the outage, as (time, state)."""
+    later: tuple[StateChange, ...] = ()
+    """Later states during the outage."""
 
 
 class ServiceResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -2,14 +2,19 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import msgspec
 
 from shoal.judge import Finding, Isolation, Operation, Outcome, Verdict
 from shoal.judge.by_model.databases import level_forbids_anomaly
 from shoal.judge.history import Phase
-from shoal.judge.isolation.anomalies import Anomaly, describe_client_and_time, describe_transaction_steps
+from shoal.judge.isolation.anomalies import (
+    Anomaly,
+    ExplainedDependency,
+    describe_client_and_time,
+    describe_transaction_steps,
+)
 from shoal.scenario.results.stores import StoreResult
 
 type Kind = Literal["write", "read"]
@@ -87,6 +92,13 @@ class UnavailabilityPeriod(msgspec.Struct, frozen=True, kw_only=True):
     """Whether all operations in the period succeeded slowly, so that it is no outage."""
 
 
+class ShownTransaction(NamedTuple):
+    """A transaction of an anomaly, in words."""
+
+    client_and_time: str
+    steps: tuple[str, ...]
+
+
 class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
     """One example of a transaction isolation anomaly, with the transactions involved, for the report."""
 
@@ -94,10 +106,10 @@ class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
     sentence: str
     is_forbidden: bool
     """Whether the isolation level that the system claims forbids this anomaly."""
-    transactions: tuple[tuple[str, tuple[str, ...]], ...]
-    """For each transaction T1, T2 and so on: who ran it and when, and its steps."""
-    links: tuple[tuple[str, str, str], ...]
-    """For a cycle, from each transaction to the next: the kind of dependency, its key, and a sentence."""
+    transactions: tuple[ShownTransaction, ...]
+    """T1, T2 and so on."""
+    links: tuple[ExplainedDependency, ...]
+    """For a cycle, from each transaction to the next."""
 
     @classmethod
     def of(cls, anomaly: Anomaly, levels: Sequence[str]) -> AnomalyResult:
@@ -107,10 +119,12 @@ class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
             sentence=anomaly.sentence,
             is_forbidden=any(level_forbids_anomaly(name, anomaly.name) for name in levels),
             transactions=tuple(
-                (describe_client_and_time(operation), tuple(describe_transaction_steps(operation)))
+                ShownTransaction(
+                    describe_client_and_time(operation), tuple(describe_transaction_steps(operation))
+                )
                 for operation in anomaly.operations
             ),
-            links=tuple((*link,) for link in anomaly.links),
+            links=anomaly.links,
         )
 
 
@@ -140,6 +154,13 @@ class UnwrittenValue(msgspec.Struct, frozen=True, kw_only=True):
         return Finding("value from nowhere" if self.is_number else "malformed answer", sentence, self.ended)
 
 
+class MissedRecovery(NamedTuple):
+    """The finding of the rule `recovery`, as it is stored with a history."""
+
+    sentence: str
+    at: float
+
+
 class WorkloadVerdictInputs(msgspec.Struct, frozen=True, kw_only=True):
     """The settings and circumstances that `shoal judge` needs to judge a workload's operations again."""
 
@@ -154,8 +175,7 @@ class WorkloadVerdictInputs(msgspec.Struct, frozen=True, kw_only=True):
     down: tuple[str, ...]
     unsettled: str
     may_differ: bool = False
-    not_recovered: tuple[tuple[str, float], ...] = ()
-    """The finding of the rule `recovery`, with its time."""
+    not_recovered: tuple[MissedRecovery, ...] = ()
     is_intact: bool = False
     is_excused: bool = False
     """Whether a problem of Shoal or of the machine can explain the workload's findings."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from shoal.cluster.calls.entries import ANSWERED, Call, Connection, Link, is_work, link_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
-from shoal.trial.evidence.usual import UsualCalls
+from shoal.trial.evidence.usual import CallKey, UsualCalls
 
 SERIES_S, SERIES_MAX = 1.0, 8
 """After a fault, quick tests must keep passing for SERIES_S, or SERIES_MAX times."""
@@ -23,7 +23,7 @@ class Symptoms:
     """The links whose caller tries to connect in vain."""
     silent: frozenset[Link]
     """The links that carry no successful call."""
-    missing: frozenset[tuple[Link, str]]
+    missing: frozenset[CallKey]
     """The kinds of call that do not succeed any more."""
 
 

@@ -35,13 +35,20 @@ class PhaseOfTest(NamedTuple):
     part: Literal["set-up", "body", "tear-down"]
 
 
+class RunnerSession(NamedTuple):
+    """One run of the test runner."""
+
+    began: float
+    ended: float
+
+
 @dataclass(frozen=True)
 class Timeline:
     """The tests of one run, one after the other. It is empty if the runner has told nothing."""
 
     tests: Sequence[TimedTest] = ()
-    sessions: Sequence[tuple[float, float]] = ()
-    """The start and the end of each run of the test runner. A command can have several."""
+    sessions: Sequence[RunnerSession] = ()
+    """A command can have several."""
 
     def is_in_session(self, at: float) -> bool:
         """Return whether the test runner was at work at a time."""

@@ -3,12 +3,20 @@
 from collections import Counter
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 from shoal.cluster.calls.entries import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.fixtures import find_fronts, fixture_calls
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite, find_sites
 from shoal.trial.evidence.tree import CallTree
+
+
+class CallKey(NamedTuple):
+    """A kind of call on one link."""
+
+    link: Link
+    kind: str
 
 
 class UsualCalls:
@@ -84,9 +92,9 @@ class UsualCalls:
         method, *segments = call.kind.split("/")
         return "/".join([method, *(part if part in self._fixed_segments else "*" for part in segments)])
 
-    def key_of(self, call: Call) -> tuple[Link, str]:
+    def key_of(self, call: Call) -> CallKey:
         """Return the link and the kind of a call."""
-        return link_of(call), self.kind_of(call)
+        return CallKey(link_of(call), self.kind_of(call))
 
     def is_usual_answer(self, call: Call) -> bool:
         """Return whether a call has ended as calls of its kind do without a fault."""

@@ -11,11 +11,10 @@ from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
-from shoal.cluster.calls.entries import Link
 from shoal.trial import records
 from shoal.trial.evidence.answers import declined_requests, last_attempts
 from shoal.trial.evidence.runs import UserTestsResult
-from shoal.trial.evidence.usual import UsualCalls
+from shoal.trial.evidence.usual import CallKey, UsualCalls
 from shoal.trial.judge.conclusions import Case, Judgement
 from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.kinds import fails_run
@@ -42,7 +41,7 @@ def has_new_finding(judgement: Judgement, case: Case) -> bool:
 class StopHabits:
     """How the whole command has reacted to failed requests, in views or in the user's real folders."""
 
-    stops: set[tuple[Link, str]] = field(default_factory=set)
+    stops: set[CallKey] = field(default_factory=set)
     """The requests at whose trouble it has ended, without its further requests."""
     goes_on: bool = False
     """Whether it has made another request after a failed one, as a runner does for its next test."""

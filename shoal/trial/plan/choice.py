@@ -10,6 +10,7 @@ from shoal.node.calls.protocols import traits_of
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.sites import CallSite
+from shoal.trial.evidence.usual import CallKey
 from shoal.trial.findings import NotTested
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
@@ -237,7 +238,7 @@ class _Planner:
         for site in writes:
             sites_by_kind.setdefault(site.kind, []).append(site)
         seen -= {(site.link, site.kind) for site in usual.sites if site.is_fixture}
-        seen |= {(site.link, site.kind) for site in writes if site.kind}
+        seen |= {CallKey(site.link, site.kind) for site in writes if site.kind}
         for kind in sorted(kind for pair, kind in seen if pair == Link(link.caller, link.callee)):
             sites = sites_by_kind.get(kind, [])
             if not sites and (Link(link.caller, link.callee), kind) not in self._fetches:

@@ -54,6 +54,13 @@ class ExpectedEnd(NamedTuple):
     """Whether it also states that the program has failed, and not only that it does not run."""
 
 
+class Stall(NamedTuple):
+    """A period in which a host stood still without a fault."""
+
+    began: float
+    ended: float
+
+
 @dataclass(frozen=True, kw_only=True)
 class Facts:
     """What a run has recorded about the user's programs until ``now``."""
@@ -69,8 +76,7 @@ class Facts:
     commands: Sequence[Disturbance] = ()
     """The commands that the scenario has run in containers. Shoal does not know what they do."""
     expected_ends: Sequence[ExpectedEnd] = ()
-    stalls: Sequence[tuple[float, float]] = ()
-    """The periods in which a host stood still without a fault."""
+    stalls: Sequence[Stall] = ()
     changed_role: Collection[str] = ()
     """The containers that a failover has given another role."""
 

@@ -4,6 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from msgspec import structs
 
@@ -13,7 +14,7 @@ from shoal.node.model.gaps import Gap
 from shoal.play.checks.automatic import disturbances
 from shoal.play.checks.automatic.crashes import check_no_crash, describe_abort, has_never_started
 from shoal.play.checks.automatic.disturbances import ApiRequest, PlayedStep
-from shoal.play.checks.automatic.facts import CLOCK_ERROR_S, Disturbance, ExpectedEnd, Facts
+from shoal.play.checks.automatic.facts import CLOCK_ERROR_S, Disturbance, ExpectedEnd, Facts, Stall
 from shoal.play.checks.automatic.probes import RecoveryProber
 from shoal.play.checks.automatic.programs import Successes, contacts_between_programs, programs_of_run
 from shoal.play.checks.automatic.watch_rules import check_never_falls
@@ -31,14 +32,26 @@ from shoal.testbed.interface import Testbed
 from shoal.testbed.transcript import ContainerOutput
 
 
+class SeenEnd(NamedTuple):
+    """A container that a script has found ended."""
+
+    container: str
+    at: float
+
+
+class EndedCommand(NamedTuple):
+    """A command that a script has run in a container."""
+
+    step: model.ExecStep
+    ended: float
+
+
 @dataclass(slots=True)
 class ScriptRecord:
     """What a script has done and seen outside of steps."""
 
-    seen_ends: deque[tuple[str, float]] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
-    """The containers that it has found ended, and when."""
-    commands: deque[tuple[model.ExecStep, float]] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
-    """Its commands, with the times at which they ended."""
+    seen_ends: deque[SeenEnd] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
+    commands: deque[EndedCommand] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
     requests: deque[ApiRequest] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
 
 
@@ -185,7 +198,9 @@ class ProgramObserver:
             contacts=contacts_between_programs(output),
             expected_ends=[*disturbances.ends_expected_by(steps), *seen_ends],
             stalls=[
-                (stall.began, stall.ended) for stall in self.parties.slowdowns.periods if not stall.is_load
+                Stall(stall.began, stall.ended)
+                for stall in self.parties.slowdowns.periods
+                if not stall.is_load
             ],
             changed_role=self.traffic.stores.members_with_changed_role()
             | _changed_roles(self.watches.answers),

@@ -32,6 +32,7 @@ from shoal.testbed.snapshot import (
     ForwardingTablesSnapshot,
     NetworkSnapshot,
     NodeSnapshot,
+    ServicePort,
     ServiceSnapshot,
     TaskSnapshot,
 )
@@ -206,7 +207,11 @@ def _service_snapshot(record: ServiceRecord) -> ServiceSnapshot:
         name=record.spec.name,
         addresses={network: text.partition("/")[0] for network, text in record.virtual_addresses.items()},
         replicas=replicated.replicas if replicated is not None and is_always_replaced else None,
-        ports=tuple((p.protocol, p.published_port, p.publish_mode) for p in record.ports if p.published_port),
+        ports=tuple(
+            ServicePort(port.protocol, port.published_port, port.publish_mode)
+            for port in record.ports
+            if port.published_port
+        ),
         constraints=placement.constraints if placement is not None else (),
         update=record.update.state if record.update is not None else "",
     )

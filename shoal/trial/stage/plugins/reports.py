@@ -8,7 +8,7 @@ import msgspec
 
 from shoal.system.decoding import prepared
 from shoal.trial.evidence.inner_requests import ServedRequest, are_side_by_side
-from shoal.trial.evidence.timeline import TimedTest, Timeline
+from shoal.trial.evidence.timeline import RunnerSession, TimedTest, Timeline
 
 
 class _Line(msgspec.Struct):
@@ -54,4 +54,6 @@ def _timeline_of(sessions: Sequence[_Session], origin: float) -> Timeline:
     )
     if any(later.began < test.ended for test, later in itertools.pairwise(tests)):
         return Timeline()
-    return Timeline(tests, [(session.began - origin, session.ended - origin) for session in sessions])
+    return Timeline(
+        tests, [RunnerSession(session.began - origin, session.ended - origin) for session in sessions]
+    )
