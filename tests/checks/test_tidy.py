@@ -1,4 +1,4 @@
-"""Files stay short enough to read in one go, and name no path of one machine. Ruff has no rule for either."""
+"""Files stay short, name no path of one machine, and hide no condition in a loop. Ruff has no such rules."""
 
 import ast
 import fnmatch
@@ -15,6 +15,9 @@ LONG_FILES = {
     "node/agent.py": "all parts of a node meet here, and nowhere else",
 }
 """The files that may be longer, and why. Add one rather than split a file that has one job."""
+
+SOURCE_FOLDERS = ("kvstore", "node", "shoal")
+PASS_ITEMS_ON = {"enumerate", "filter", "list", "map", "reversed", "set", "sorted", "tuple", "zip"}
 
 GENERATED = ("node", "rpc")
 TEXT_SUFFIXES = {"", ".md", ".proto", ".py", ".sh", ".toml", ".yaml", ".yml"}
@@ -41,6 +44,21 @@ def errors_in_text(path: str, text: str) -> Iterator[str]:
     for number, line in enumerate(text.splitlines(), start=1):
         if found := pattern.search(line):
             yield f"{path}:{number}: {found.group()}"
+
+
+def hides_condition(iterable: ast.expr) -> bool:
+    """Recognize `xs if c else ()`, also inside a call such as `enumerate`."""
+    if isinstance(iterable, ast.Call) and ast.unparse(iterable.func) in PASS_ITEMS_ON:
+        return any(map(hides_condition, iterable.args))
+    return isinstance(iterable, ast.IfExp)
+
+
+def lines_of_conditional_iterables(source: str) -> list[int]:
+    if not re.search(r"\selse\s", source):  # which spares most files the parser
+        return []
+    loops = ast.For | ast.AsyncFor | ast.comprehension
+    iterables = [node.iter for node in ast.walk(ast.parse(source)) if isinstance(node, loops)]
+    return [iterable.lineno for iterable in iterables if hides_condition(iterable)]
 
 
 def files() -> Iterator[Path]:
@@ -73,6 +91,29 @@ def test_a_docstring_counts_as_one_line() -> None:
     docstring = '"""A sample.\n\nIt explains.\n"""\n'
     assert not is_too_long(docstring + "x = 1\n" * 399)
     assert is_too_long(docstring + "x = 1\n" * 400)
+
+
+def test_no_loop_hides_a_condition_in_its_iterable() -> None:
+    sources = [path for path in files() if path.suffix == ".py" and name_of(path).startswith(SOURCE_FOLDERS)]
+    places = [
+        f"{name_of(path)}:{line}"
+        for path in sources
+        for line in lines_of_conditional_iterables(path.read_text())
+    ]
+    assert places == [], "write an `if` statement, or give the iterable a name"
+
+
+@pytest.mark.parametrize(
+    ("source", "lines"),
+    [
+        ("for x in xs if c else (): pass", [1]),
+        ("[x for x in (xs if c else [y])]", [1]),
+        ("for n, x in enumerate(xs if c else ys): pass", [1]),
+        ("[x if c else y for x in xs if d]", []),
+    ],
+)
+def test_a_conditional_iterable_is_found(source: str, lines: list[int]) -> None:
+    assert lines_of_conditional_iterables(source) == lines
 
 
 def test_no_file_names_a_path_of_one_machine() -> None:
