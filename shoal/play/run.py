@@ -342,14 +342,8 @@ class Run:
         if times.everything is not None:
             self.log.add_outcome(SWARM_RECOVERS.held())
             return
-        if times.tables is None:
-            cause = "tables"
-        elif times.names is None:
-            cause = "names"
-        else:
-            cause = "containers"
         late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
-        self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
+        self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(times.first_late_part))
 
     async def end_faults_and_check(self, settle_s: float | None = None) -> None:
         """End the faults and the traffic, and give the system ``settle_s``, or else `settle`, to recover."""

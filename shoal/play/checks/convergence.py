@@ -89,6 +89,15 @@ class RecoveryTimes:
     """The last problem, or what was not checked."""
     has_pinged: bool = True
 
+    @property
+    def first_late_part(self) -> str:
+        """For a swarm that has not recovered: the first of its tables, names and containers that was late."""
+        if self.tables is None:
+            return "tables"
+        if self.names is None:
+            return "names"
+        return "containers"
+
 
 class SwarmRecoveryCheck:
     """Waits until a swarm has recovered."""
