@@ -25,8 +25,8 @@ from shoal.engines.search.seeds import describe_failed_seed
 from shoal.judge.values import counted
 from shoal.report import reconvergence
 from shoal.report.junit import junit
-from shoal.report.messages import diagram_lines
 from shoal.report.seeds import VerdictTally
+from shoal.report.sequence_diagram import diagram_lines
 from shoal.report.summary import engine_choice_lines, format_timed_event, verdict_line
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.result import Result

@@ -1,9 +1,9 @@
 """Adapts submissions that were started before Shoal 0.3.0, which changed the questions of some labs."""
 
+from shoal.course.answer_comparison import is_same_value
 from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, STUDENT, parse_key_value_lines
 from shoal.course.submissions import StudentWork
-from shoal.course.values import is_same_value
 from shoal.node.text import decode_text
 from shoal.system.versions.stored_formats import MARK
 

@@ -6,9 +6,9 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from shoal.course.answer_comparison import contains, is_same_value
 from shoal.course.lab import Condition, Lab, LabCheck
 from shoal.course.students import ANSWERS
-from shoal.course.values import contains, is_same_value
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.visible import escape_control_characters
 

@@ -10,6 +10,7 @@ from threading import Event
 
 import msgspec
 
+from shoal.course.answer_programs import prepare_programs
 from shoal.course.checks import cluster_checks
 from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.checks.program_checks import StudentProgramChecker
@@ -30,7 +31,6 @@ from shoal.course.maelstrom.programs.compiled.builder import BuildError
 from shoal.course.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
-from shoal.course.programs import prepare_programs
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner

@@ -17,6 +17,7 @@ from shoal.cluster.record import LAB_OF_CLUSTER, RECORDING, cluster_directory_pa
 from shoal.cluster.record import load as load_cluster
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.cluster.stored_options import contradiction
+from shoal.course.answer_programs import prepare_programs
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.checks.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.checks.live_checks import with_marks_of_script, without_harm
@@ -33,7 +34,6 @@ from shoal.course.loading.lab_files import STARTER, read_starter_files, with_lab
 from shoal.course.loading.load import LABS, LabFile, find, load, read_text
 from shoal.course.maelstrom.programs.invocation import ProgramInvocation
 from shoal.course.maelstrom.programs.launcher import StartError
-from shoal.course.programs import prepare_programs
 from shoal.course.students import (
     ANSWERS,
     LANGUAGES,

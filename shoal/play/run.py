@@ -19,11 +19,11 @@ from shoal.play.background import BackgroundStepRunner
 from shoal.play.checks.automatic.observer import ProgramObserver
 from shoal.play.checks.convergence import RecoveryTimes, SwarmRecoveryCheck
 from shoal.play.checks.durability import DurabilityDoubts
-from shoal.play.checks.evidence import Check, RunObservations
 from shoal.play.checks.expectations import count_drops
 from shoal.play.checks.invariants.catalogue import create_invariants
 from shoal.play.checks.invariants.invariant import SETTLE_S
 from shoal.play.checks.invariants.runner import INTERVAL_S, InvariantRunner
+from shoal.play.checks.observations import Check, RunObservations
 from shoal.play.checks.parties import SWARM, FailureCauseClassifier
 from shoal.play.checks.started import has_user_programs_under_test
 from shoal.play.checks.table import run_checks
@@ -37,7 +37,6 @@ from shoal.play.observers.service_history import ServiceHistory
 from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.play.observers.stalls import StallDetector
 from shoal.play.observers.watches import LONGER, WatchRecorder
-from shoal.play.progress import WaitStepExecutor
 from shoal.play.run_result import result_from_observations
 from shoal.play.script_hooks import ScriptActivityTracker
 from shoal.play.step_executor import StepExecutor, StepSkipped
@@ -48,6 +47,7 @@ from shoal.play.step_results import (
     report_step_result,
     report_step_start,
 )
+from shoal.play.wait_step import WaitStepExecutor
 from shoal.play.workload.pace import interval_of_bursts
 from shoal.play.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.results.acceptance import with_accepted_failures

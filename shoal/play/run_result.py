@@ -1,7 +1,7 @@
 """Builds the Result of a run from the run's observations."""
 
 from shoal.play.checks.assertions import assertions_in_output
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.play.checks.started import describe_error_exits
 from shoal.play.observers.leaders import find_rival_leaders
 from shoal.scenario.results.result import Result

@@ -10,13 +10,13 @@ from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.play.checks.expectations import ExpectStepChecker
 from shoal.play.exec_step import run_exec_step
-from shoal.play.faults.counter import FaultEffectCounter
 from shoal.play.faults.damage import damage_file
+from shoal.play.faults.hit_counter import FaultEffectCounter
 from shoal.play.faults.lateness import LatenessObserver
 from shoal.play.faults.lifecycle import LifecycleStepExecutor
 from shoal.play.faults.record import Fault, FaultHistory, NodeInjection
 from shoal.play.local_command import LocalCommands
-from shoal.play.progress import WaitStepExecutor
+from shoal.play.wait_step import WaitStepExecutor
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of

@@ -21,11 +21,11 @@ from shoal.play.coverage import measure_coverage
 from shoal.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
 from shoal.play.deployment import DeploymentResult, deploy
 from shoal.play.early_end import EarlyEnd
-from shoal.play.endings import result_of_failed_set_up, result_of_survey
 from shoal.play.log import Emit, ignore_progress
-from shoal.play.progress import mark_faults_that_hit_working_system
 from shoal.play.recovery_meter import SwarmRecoveryTimer
+from shoal.play.results_without_timeline import result_of_failed_set_up, result_of_survey
 from shoal.play.run import Run
+from shoal.play.wait_step import mark_faults_that_hit_working_system
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result

@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.play.faults.fork import latest_fault_removal_times
-from shoal.report import messages
+from shoal.report import sequence_diagram
 from shoal.report.summary import summary, undecided_reasons
-from shoal.report.system import duplicated_writes, system_report_data, traffic_plots
+from shoal.report.system_under_test import duplicated_writes, system_report_data, traffic_plots
 from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_table_rows
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
@@ -44,7 +44,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "summary": [*summary(scenario, result)],
             "result": replace(shorter, samples=(), traffic=(), answers=(), messages=(), printed=()).as_json(),
             "check_counts": describe_counts(result.checks),
-            "messages": [*messages.diagram_lines(result)],
+            "messages": [*sequence_diagram.diagram_lines(result)],
             "system": system,
             "plots": [] if system else [*traffic_plots(scenario, result)],
             "undecided": undecided_reasons(verdict),

@@ -9,7 +9,7 @@ from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
 from shoal.play.checks.started import has_user_programs_under_test
-from shoal.report import messages
+from shoal.report import sequence_diagram
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import table_lines
@@ -301,7 +301,7 @@ def _lines_before_failure(result: Result) -> Iterator[str]:
     """Yield the events and the containers' output before the harm of the first finding showed."""
     first = result.verdict.findings[0]
     if result.messages:
-        yield from ("", "What containers said before:", *messages.diagram_lines(result))
+        yield from ("", "What containers said before:", *sequence_diagram.diagram_lines(result))
     else:
         since = -math.inf if first.kind in ("invariant", "crash") else -1e-6  # before 0, the swarm is formed
         events = [line for line in result.story if not line.what.startswith((FAILED, UNDECIDED))]

@@ -7,7 +7,7 @@ test, and the rest sets the exit code of the process.
 import os
 from collections.abc import Collection
 
-from shoal.scripting.exit_code import check_at_exit
+from shoal.scripting.check_at_exit import check_at_exit
 from shoal.system.masking.known import known_secrets
 
 ADVICE = "Check the result of finish(): assert result.verdict, or assert not result.verdict if it must fail."

@@ -14,7 +14,7 @@ from shoal.scenario.schema import model
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import NotTested
 from shoal.trial.judge.conclusions import Judgement, Measured
-from shoal.trial.judge.programs import missing_restart_policy
+from shoal.trial.judge.exits_and_comebacks import missing_restart_policy
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments, running_services

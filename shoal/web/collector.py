@@ -19,7 +19,7 @@ from shoal.node.model.overview import Overview
 from shoal.testbed.packets import FRAME_BYTES
 from shoal.web.durations import record_call_durations
 from shoal.web.journal import ClusterEventJournal
-from shoal.web.load import Sampling
+from shoal.web.load_samples import Sampling
 from shoal.web.recorder import NodeStateRecorder, State
 from shoal.web.walks import PacketPathRecorder
 

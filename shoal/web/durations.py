@@ -21,7 +21,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.model.address import format_ip
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.web.journal import ClusterEventJournal
-from shoal.web.load import subject_key
+from shoal.web.load_samples import subject_key
 
 RECORD_S = 1.0
 REPORTED_S = 0.2

@@ -14,7 +14,7 @@ from shoal.node.model.flows import CountingRequest
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
 from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.web.journal import ClusterEventJournal
-from shoal.web.load import LoadRecorder, Sampling
+from shoal.web.load_samples import LoadRecorder, Sampling
 
 State = Literal["alive", "silent", "frozen", "dead"]
 RATE_S = 2.0

@@ -45,7 +45,7 @@ FIXED = {
         "shoal/cluster/folder_sync/server.py REST_S",
         "shoal/cluster/hosts/standalone.py ECHO_S",
         "shoal/engines/live/interrupts.py INSIST_S",
-        "shoal/course/teacher/isolation.py STOP_S",
+        "shoal/course/teacher/grading_processes.py STOP_S",
         "shoal/course/script/in_guest.py END_OF_INPUT_S",
         "shoal/engines/search/pools/process_pool.py PROGRESS_S",
         "shoal/engines/simulator/shim/threads/scheduler.py TICK_S",

@@ -21,8 +21,8 @@ from shoal.course.maelstrom.result import IN_CONTAINERS, FaultEvent
 from shoal.course.maelstrom.script_player import step_of_finding
 from shoal.course.maelstrom.settings import Settings
 from shoal.course.maelstrom.transcript import RecordedRun, TranscriptEntry
-from shoal.report import messages as report
-from shoal.report.messages import DiagramEvent
+from shoal.report import sequence_diagram as report
+from shoal.report.sequence_diagram import DiagramEvent
 
 LINES_SHOWN, LINES_DRAWN = 25, 2_000
 """The maximum number of lines in the excerpt, and in the whole diagram on the page."""

@@ -9,6 +9,7 @@ from threading import Event
 
 import msgspec
 
+from shoal.course.answer_comparison import canonical_form
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.grade import Grade
@@ -19,9 +20,8 @@ from shoal.course.students import STUDENT, parse_student_file
 from shoal.course.submissions import StudentWork, read_student_work
 from shoal.course.teacher.exports import Submission
 from shoal.course.teacher.grades_folder import GradesFolder
-from shoal.course.teacher.isolation import grade_in_subprocess
+from shoal.course.teacher.grading_processes import grade_in_subprocess
 from shoal.course.teacher.student_seeds import SeedChooser, grade_with_possible_seeds
-from shoal.course.values import canonical_form
 from shoal.engines.search.pools.process_pool import assign_cpus
 from shoal.system.versions import stored_formats
 

@@ -6,13 +6,13 @@ from pathlib import PurePosixPath
 
 import msgspec
 
+from shoal.course.answer_comparison import is_same_value
 from shoal.course.grade import UNDECIDED, Grade, LabCheckResult
 from shoal.course.job import GradingJob
 from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, STUDENT, derive_student_seed, is_same_name, parse_key_value_lines
 from shoal.course.teacher.exports import Submission
-from shoal.course.teacher.names import Claim, is_form_of, judge_claim, shorter_forms
-from shoal.course.values import is_same_value
+from shoal.course.teacher.student_names import Claim, is_form_of, judge_claim, shorter_forms
 
 UNCONFIRMED = f"It passes only with the values for {STUDENT}, which may be those of another student or course"
 UNKNOWN = f"Without {STUDENT}, the values that the answer was written for are unknown: hand in that file, too"

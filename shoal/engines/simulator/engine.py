@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from shoal.engines.engine import Engine
 from shoal.engines.simulator import play as simulator
 from shoal.engines.simulator.explore import explore
+from shoal.engines.simulator.package_versions import describe_versions
 from shoal.engines.simulator.shrink import SimulatorShrinker
-from shoal.engines.simulator.versions import describe_versions
 from shoal.play.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.declared import all_programs

@@ -17,7 +17,7 @@ from shoal.node.model.container import ContainerRecord
 from shoal.node.model.ids import short
 from shoal.node.wire import ethernet, ipv4, tcp, udp
 from shoal.node.wire.malformed import MalformedPacket
-from shoal.report import messages as report
+from shoal.report import sequence_diagram as report
 from shoal.scenario.results.result import Message
 from shoal.scenario.schema.distance import longest_round_trip_s
 

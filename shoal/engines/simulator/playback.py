@@ -21,7 +21,7 @@ from shoal.scenario.schema.planned import planned_duration_of
 from shoal.testbed.interface import Testbed
 from shoal.testbed.transcript import ContainerLogGap
 from shoal.web.journal import ClusterEventJournal
-from shoal.web.load import Sampling
+from shoal.web.load_samples import Sampling
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.runs import RunRecording, networks_to_capture, step_s_for
 from shoal.web.walks import PacketPathRecorder

@@ -24,7 +24,7 @@ from shoal.engines.simulator.kernel.runtime import VirtualTimeRuntime
 from shoal.engines.simulator.latencies import Timing
 from shoal.engines.simulator.loop import NodeClock, VirtualClock, VirtualTimeLoop
 from shoal.engines.simulator.shared_views import SharedViewCache
-from shoal.engines.simulator.store import DelayedStore
+from shoal.engines.simulator.store_latency import DelayedStore
 from shoal.engines.simulator.stub_gaps import MissingStubFeatureTracker, StubOnlyRuntime
 from shoal.engines.simulator.swarm_stores import GIVEN, SimulatedSwarmStoreProvider, SwarmStoreRegistry
 from shoal.engines.simulator.task_owner import NodeTaskContext, new_node_task_context, node_task_context_of
@@ -41,7 +41,7 @@ from shoal.node.topology import Topology
 from shoal.testbed.exchanges import OWN, SWARM, NodeRequestRecord
 
 LARGE = 40
-"""Above this number of nodes, watch events are delivered in batches (store.py)."""
+"""Above this number of nodes, watch events are delivered in batches (store_latency.py)."""
 BATCH_S = 0.05
 STARTED_AT_ONCE = 20
 """How many nodes of a large world start concurrently. They race for the next ingress network address."""

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from shoal.judge.bugs import terms
 from shoal.judge.bugs.terms import Detection, Evidence, Occurrence, wrong_answers
-from shoal.judge.bugs.values import lists_read, with_lists_changed
+from shoal.judge.bugs.written_values import lists_read, with_lists_changed
 from shoal.judge.by_model.missing import written_key_value_pairs
 from shoal.judge.by_model.replicas import describe_missing_writes
 from shoal.judge.by_model.terms import MissingWrites, Operations

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from shoal.judge.bugs import terms
 from shoal.judge.bugs.lists import KeptAndLost, name_losses, with_later_ends
 from shoal.judge.bugs.terms import Detection, Evidence, wrong_answers
-from shoal.judge.bugs.values import WrittenValues
+from shoal.judge.bugs.written_values import WrittenValues
 from shoal.judge.by_model.terms import Operations
 from shoal.judge.history import Operation, Outcome, answered
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from shoal.judge.bugs import terms
 from shoal.judge.bugs.terms import Detection, Occurrence
-from shoal.judge.bugs.values import lists_read, with_lists_changed
+from shoal.judge.bugs.written_values import lists_read, with_lists_changed
 from shoal.judge.by_model.final_reads import LOSSES
 from shoal.judge.by_model.terms import ModelVerdict, Operations
 from shoal.judge.history import Operation, Outcome

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from shoal.judge.bugs import counters, lists, queues, registers, remaining, values
+from shoal.judge.bugs import counters, lists, queues, registers, remaining, written_values
 from shoal.judge.bugs.terms import SOME_LOST, STALE_OR_LOST, Detector, Evidence, Occurrence
 from shoal.judge.by_model.missing import confirmed_writes
 from shoal.judge.by_model.table import judge
@@ -12,15 +12,15 @@ from shoal.judge.history import History, Operation
 from shoal.judge.linearizability import with_hashable_values
 from shoal.judge.verdict import BugName, Finding
 
-_REGISTER = (values.find_wrong_register_values, registers.find_old_register_values)
-_LIST = (values.find_wrong_list_values, lists.find_lost_values)
+_REGISTER = (written_values.find_wrong_register_values, registers.find_old_register_values)
+_LIST = (written_values.find_wrong_list_values, lists.find_lost_values)
 _QUEUE = (queues.find_wrong_items, queues.find_lost_items)
 DETECTORS: dict[str, tuple[Detector, ...]] = {
     "register": _REGISTER,
     "cas-register": _REGISTER,
     "counter": (counters.find_wrong_sums,),
     "set": _LIST,
-    "log": (values.find_wrong_list_values, lists.find_reordered_appends, lists.find_lost_values),
+    "log": (written_values.find_wrong_list_values, lists.find_reordered_appends, lists.find_lost_values),
     "list-append": _LIST,
     "queue": (*_QUEUE, queues.find_reordered_items, queues.find_hidden_items),
     "total-queue": _QUEUE,

@@ -12,7 +12,7 @@ from typing import Any, Literal, NamedTuple
 import msgspec
 
 from shoal.judge.verdict import Finding, Line, Verdict
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.scenario.results.assertions import Assertion, AssertionTally
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.system.decoding import prepared

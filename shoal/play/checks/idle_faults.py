@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from shoal.judge.verdict import Verdict
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.scenario.results.fault_effects import FaultEffect, counted
 from shoal.scenario.results.outcomes import HAS_EFFECT, CheckOutcome, Claim
 from shoal.scenario.schema.model import WRITE, WaitStep

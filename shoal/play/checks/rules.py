@@ -19,7 +19,7 @@ from shoal.judge.by_model.terms import JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.printed import compile_pattern
 from shoal.play.checks.at_risk import with_spared_files, with_write_counts_around_faults
-from shoal.play.checks.evidence import CheckResult, RunObservations
+from shoal.play.checks.observations import CheckResult, RunObservations
 from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.workload_result import (

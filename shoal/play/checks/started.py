@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Iterator, Sequence
 
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, Claim
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import ContainerOrServiceSpec as Spec

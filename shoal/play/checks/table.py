@@ -7,8 +7,8 @@ its way (play/log.py), such as a failed step or request, or a violated invariant
 from collections.abc import Iterator
 
 from shoal.play.checks.assertions import check_assertions
-from shoal.play.checks.evidence import Check, CheckResult, RunObservations
 from shoal.play.checks.idle_faults import check_faults_had_effect, check_unsupported_faults
+from shoal.play.checks.observations import Check, CheckResult, RunObservations
 from shoal.play.checks.rules import check_output_rules
 from shoal.play.checks.started import check_programs_started
 from shoal.play.checks.steps import check_steps

@@ -9,7 +9,7 @@ from msgspec import structs
 
 from shoal.judge.values import counted
 from shoal.judge.verdict import Finding, Verdict
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.play.checks.parties import FailureCauseClassifier
 from shoal.play.workload.traffic import (
     SAMPLES_MAX,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from shoal.play.checks.evidence import RunObservations
+from shoal.play.checks.observations import RunObservations
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 
 

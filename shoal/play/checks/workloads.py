@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Sequence
 from msgspec.structs import replace
 
 from shoal.play.checks.at_risk import with_spared_files, with_write_counts_around_faults
-from shoal.play.checks.evidence import CheckResult, RunObservations
+from shoal.play.checks.observations import CheckResult, RunObservations
 from shoal.play.checks.workload_history import judge_workload
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.stores import StoreResult

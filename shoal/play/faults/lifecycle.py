@@ -14,8 +14,8 @@ from shoal.docker.deployment.failures import request_failure
 from shoal.docker.deployment.tracker import DockerClient, Verb
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
-from shoal.play.faults.counter import FaultEffectCounter
 from shoal.play.faults.crashes import CrashInjector
+from shoal.play.faults.hit_counter import FaultEffectCounter
 from shoal.play.faults.new_address import block_reuse_of_old_addresses, dynamic_addresses
 from shoal.play.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.play.faults.spared_files import SparedFiles

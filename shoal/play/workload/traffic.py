@@ -15,7 +15,7 @@ from shoal.play.faults.record import FaultHistory
 from shoal.play.workload.clients import WorkloadRunner
 from shoal.play.workload.request_sender import RequestSender
 from shoal.play.workload.settling import IsIntact, Unsettled
-from shoal.play.workload.stores import StoreObserver
+from shoal.play.workload.store_tracker import StoreObserver
 from shoal.scenario.results.result import Sample
 from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
 from shoal.scenario.schema.background import ScenarioTraffic

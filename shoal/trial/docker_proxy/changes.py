@@ -28,7 +28,7 @@ from shoal.docker.compose.replacement import create_request_body
 from shoal.node.api.http import Request, Response
 from shoal.node.errors import Failed, NodeError, Unavailable
 from shoal.node.model.gaps import Gap
-from shoal.trial.docker_proxy.clients import STARTING_VERBS, STOPPING_VERBS, read_client
+from shoal.trial.docker_proxy.command_lines import STARTING_VERBS, STOPPING_VERBS, read_client
 from shoal.trial.docker_proxy.handles import Handle
 from shoal.trial.docker_proxy.state import EngineState
 

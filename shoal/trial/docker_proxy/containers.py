@@ -23,7 +23,7 @@ from shoal.node.api.router import route
 from shoal.node.errors import Conflict, NotFound
 from shoal.testbed.interface import Unsupported
 from shoal.trial.docker_proxy.changes import ProjectChanger
-from shoal.trial.docker_proxy.clients import read_client
+from shoal.trial.docker_proxy.command_lines import read_client
 from shoal.trial.docker_proxy.creation import ContainerCreator, environment_of_tests
 from shoal.trial.docker_proxy.events import EventRoutes
 from shoal.trial.docker_proxy.handles import NUMBER_LABEL, ONE_OFF_LABEL, is_of_shoal, new_id

@@ -22,7 +22,7 @@ from shoal.docker.compose.program.refusals import describe_unsupported_keys
 from shoal.docker.deployment.commands import last_line
 from shoal.system.masking.known import known_secrets
 from shoal.testbed.interface import Unsupported
-from shoal.trial.docker_proxy.clients import read_client
+from shoal.trial.docker_proxy.command_lines import read_client
 from shoal.trial.stage.plugins.link import without_plugins
 
 FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"

@@ -11,7 +11,7 @@ from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
 from shoal.node.errors import Conflict
 from shoal.trial.docker_proxy.changes import ProjectChanger
-from shoal.trial.docker_proxy.clients import STOPPING_VERBS, Client, read_client
+from shoal.trial.docker_proxy.command_lines import STOPPING_VERBS, Client, read_client
 from shoal.trial.docker_proxy.events import EventRoutes
 from shoal.trial.docker_proxy.handles import Handle
 from shoal.trial.docker_proxy.state import EngineState

@@ -12,7 +12,7 @@ from shoal.trial.evidence.background import PeriodicCallEnded
 from shoal.trial.evidence.hidden_errors import ErrorHidden
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
-from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
+from shoal.trial.judge import breakage, connections, exits_and_comebacks, jobs, repetitions, writes
 from shoal.trial.judge.background import question_of_abandoned_job, question_of_periodic_call
 from shoal.trial.judge.causes import confirm_causes
 from shoal.trial.judge.conclusions import (
@@ -106,7 +106,7 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
         case records.Breakage():
             yield from breakage.judge_breakage(seen, case)
         case records.ProgramsSeen():
-            yield from programs.judge_programs(seen, case)
+            yield from exits_and_comebacks.judge_programs(seen, case)
         case records.ReplyLost():
             yield from writes.judge_lost_reply(seen, case)
         case records.CallsFailed():
@@ -200,7 +200,7 @@ def _finished_row(judgement: Judgement, case: Case, failure: UserTestsResult | N
         findings=tuple(entry.finding.id for entry in confirmed),
         reasons=tuple(dict.fromkeys(reasons)),
         selected_tests=next((run.only for run in record.runs), ()),
-        exits=programs.error_exits_of(record),
+        exits=exits_and_comebacks.error_exits_of(record),
         recovered_s=row.recovered_s if failure else None,
         took_s=round(record.took_s, 3),
         own_s=round(record.own_s, 3),

@@ -11,7 +11,7 @@ from shoal.node.chaos.kinds import Flows, Mode
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.judge.programs import error_exits_of
+from shoal.trial.judge.exits_and_comebacks import error_exits_of
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.procedures.background import find_abandoned_jobs, learn_periods, watch_periodic_calls

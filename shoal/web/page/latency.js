@@ -60,7 +60,7 @@ function clientsApart(points, part) {
   return levels.some((a) => levels.some((b) => differ(a, b))) ? new Map([...clients].sort(([a], [b]) => a.localeCompare(b))) : null;
 }
 
-/** One plot. A point is [began, latency or null, mark, who, what, said], as ../../report/system.py makes it. */
+/** One plot. A point is [began, latency or null, mark, who, what, said], as ../../report/system_under_test.py makes it. */
 export class Latency {
   hidden = new Set();
 

@@ -1,4 +1,4 @@
-// Reads the samples of ../load.py and the calls of ../durations.py for one link, port or pair. It uses no browser APIs.
+// Reads the samples of ../load_samples.py and the calls of ../durations.py for one link, port or pair. It uses no browser APIs.
 import { subjectKey } from "./sites.js";
 
 const UNITS = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];

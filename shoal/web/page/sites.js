@@ -2,7 +2,7 @@
 
 export const MACHINE = "your machine"; // as a fault names it among its peers
 
-/** Returns the name under which the journal has both directions of a link, a port or a pair, as ../load.py does. */
+/** Returns the name under which the journal has both directions of a link, a port or a pair, as ../load_samples.py does. */
 export function subjectKey(kind, one, other = "") {
   return [kind, ...[one, other].sort()].join(" ");
 }

@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
+from shoal.course.answer_programs import prepare_programs
 from shoal.course.grade import Grade
 from shoal.course.grading import NOT_BUILT, grade
 from shoal.course.loading.load import find
 from shoal.course.maelstrom.programs.compiled.builder import BuildError, CompilerRunner
 from shoal.course.maelstrom.programs.launcher import StartError
-from shoal.course.programs import prepare_programs
 from shoal.course.submissions import add_starter_library
 from shoal.course.workplace import StudentLabFolder
 from tests.shoal.course.cases import by_suite

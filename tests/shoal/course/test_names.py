@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.course.teacher.names import is_form_of
+from shoal.course.teacher.student_names import is_form_of
 from tests.shoal.course.handing_in import hand_in
 from tests.shoal.course.small_lab import grade_class, rows_of, work_of, write_lab
 

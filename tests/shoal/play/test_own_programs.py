@@ -9,8 +9,8 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from shoal.docker.deployment.container_body import container_create_request_body
+from shoal.engines.simulator.package_versions import describe_versions
 from shoal.engines.simulator.play import play
-from shoal.engines.simulator.versions import describe_versions
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.schema.model import RunStep
 from shoal.testbed.interface import Unsupported

@@ -20,8 +20,8 @@ from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.evidence.waits import WaitEnd
 from shoal.trial.judge.conclusions import Case
+from shoal.trial.judge.exits_and_comebacks import facts_with_baseline
 from shoal.trial.judge.experiment import judge_experiment
-from shoal.trial.judge.programs import facts_with_baseline
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.result import TESTS, CallGraphEdge

@@ -2,7 +2,7 @@
 
 from shoal.node.model.flows import FlowCounts, FlowTotal, FlowTotals
 from shoal.web.journal import SAMPLES_MAX, ClusterEventJournal
-from shoal.web.load import LoadRecorder, Sampling
+from shoal.web.load_samples import LoadRecorder, Sampling
 
 
 class Polls:

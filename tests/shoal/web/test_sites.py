@@ -16,7 +16,7 @@ from shoal.report.run_page import run_page_data
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Result
 from shoal.web import document
-from shoal.web.load import Sampling
+from shoal.web.load_samples import Sampling
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.runs import RunRecording
 from tests.shoal.web.browser import EVIL, assert_accessible, button, headline, host, opened, period_rows, plot

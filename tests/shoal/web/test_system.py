@@ -11,7 +11,7 @@ from shoal.engines.simulator.playback import record_simulation
 from shoal.judge import Finding, Operation, Outcome, Verdict
 from shoal.node.datapath.drops import DropReason
 from shoal.report.run_page import run_page_data
-from shoal.report.system import system_report_data
+from shoal.report.system_under_test import system_report_data
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import SplitBrainPeriod, WatchAnswer
 from shoal.scenario.results.workload_result import OperationResult, UnavailabilityPeriod, WorkloadResult

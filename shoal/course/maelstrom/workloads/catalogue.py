@@ -3,8 +3,8 @@
 from shoal.course.maelstrom.workloads.counters import GCounterWorkload, PNCounterWorkload
 from shoal.course.maelstrom.workloads.echo import Echo, UniqueIdsWorkload
 from shoal.course.maelstrom.workloads.kafka import Kafka
+from shoal.course.maelstrom.workloads.lin_kv import LinKvWorkload
 from shoal.course.maelstrom.workloads.sets import Broadcast, GSetWorkload
-from shoal.course.maelstrom.workloads.stores import LinKvWorkload
 from shoal.course.maelstrom.workloads.transactions import ListAppendWorkload, RwRegisterWorkload
 from shoal.course.maelstrom.workloads.workload import Workload
 

@@ -1,7 +1,7 @@
 """Nodes that know the same share a view. A node that knows less does not see the rest."""
 
 from shoal.engines.simulator.shared_views import SharedViewCache
-from shoal.engines.simulator.store import merge_watch_event_batches
+from shoal.engines.simulator.store_latency import merge_watch_event_batches
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import KeyChangeEvent, KeyValue, WatchEventBatch
 from shoal.node.state import keys

@@ -4,7 +4,7 @@ import pytest
 
 import shoal
 from shoal.engines.simulator.play import play
-from shoal.report.system import system_report_data
+from shoal.report.system_under_test import system_report_data
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 

@@ -12,9 +12,9 @@ from contextlib import closing
 from functools import cache, partial
 from typing import Any, NamedTuple
 
+from shoal.course.answer_comparison import contains_whole_value
 from shoal.course.checks.cluster_checks import initial_cluster_state
 from shoal.course.loading.load import LabFile
-from shoal.course.values import contains_whole_value
 from shoal.docker import api
 from shoal.engines.simulator.cluster.pacing import SimulationDriver
 from shoal.engines.simulator.testbed import SimulatedTestbed
