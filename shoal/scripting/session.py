@@ -16,7 +16,6 @@ import msgspec
 
 from shoal.docker import api
 from shoal.docker.api import recognition
-from shoal.docker.api.call import plain_json
 from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.replicas import expand_replicas_in_step, replicas_of
 from shoal.docker.deployment.commands import NO_RESULT
@@ -296,10 +295,6 @@ class ScriptSession:
             raise Refused(f"{step.node} does not run: start it first")
         self.python_warner.look_at(alone := with_absolute_folders(alone, Path.cwd()))
         return alone.timeline[0]
-
-    def request(self, host: str, method: str, path: str, body: object = None) -> Any:
-        """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
-        return self.send(host, api.Call(method, path, plain_json, body))
 
     def send[Result](self, host: str, call: api.Call[Result]) -> Result:
         """Send a call to a host, and return its result. Raises Refused, also if there was nothing to do."""

@@ -5,6 +5,7 @@ import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
+from shoal.docker.api.call import Call, plain_json
 from shoal.judge.verdict import Verdict
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.schema.model import HealStep
@@ -138,7 +139,7 @@ class Swarm(ComposeAndTrafficMixin):
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""
-        return self._session.request(host, method, path, body)
+        return self._session.send(host, Call(method, path, plain_json, body))
 
     # -- failures ---------------------------------------------------------------------------------
 
