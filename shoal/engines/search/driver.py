@@ -171,7 +171,8 @@ def iter_runs_showing_progress[Run: HasVerdict](
     status("waiting for the result of the first seed")
     try:
         for count, run in enumerate(runs, start=1):
-            failed += bool(run.verdict.findings)
+            if run.verdict.findings:
+                failed += 1
             took_s = time.monotonic() - began
             status(
                 f"{count:,}{of_all} seeds in {took_s:,.0f} s, {failed:,} failed, "
