@@ -19,7 +19,7 @@ from shoal.docker.compose.program.reading import project_env_var_assignments, re
 from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.node.keeper.disk.requests import DEVICE as FUSE_DEVICE
 from shoal.node.model.gaps import Gap
-from shoal.play.survey.derivation import derive_scenario, describe_survey
+from shoal.runs.survey.derivation import derive_scenario, describe_survey
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE

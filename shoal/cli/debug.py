@@ -18,8 +18,8 @@ from shoal.engines.simulator.kernel.fork_server import enable_debugger
 from shoal.engines.simulator.play import play
 from shoal.engines.simulator.testbed import SimulatedTestbed
 from shoal.judge.verdict import Verdict
-from shoal.play.prompt import HELP, DebugPrompt
 from shoal.report.summary import format_timed_event
+from shoal.runs.prompt import HELP, DebugPrompt
 from shoal.scenario.schema.model import Scenario
 from shoal.testbed.interface import Unsupported
 lazy from shoal.engines.guest.engine import GuestKernelEngine

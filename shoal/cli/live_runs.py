@@ -22,8 +22,8 @@ from shoal.engines.live.play import play
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.search.detours import play_past_accepted_failures, with_detour
 from shoal.engines.search.driver import PlayedRun, SearchRequest, SeedPlayer
-from shoal.play.faults.chaos import depends_on_seed, generate_scenario_for_seed
 from shoal.report.summary import format_timed_event
+from shoal.runs.faults.chaos import depends_on_seed, generate_scenario_for_seed
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders

@@ -51,7 +51,7 @@ from shoal.engines.simulator.cluster import lifecycle as launch
 from shoal.engines.simulator.cluster import recording
 from shoal.engines.simulator.cluster.replay import replay
 from shoal.node.text import decode_text
-from shoal.play.sequence import set_up_and_execute_steps
+from shoal.runs.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.system.machine import durable_files

@@ -17,10 +17,10 @@ from shoal.engines.search.causes import with_cause_from_runs
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.first_start import with_control_on_installed_system
 from shoal.engines.search.pools.seed_progress import SeedProgressBoard
-from shoal.play.faults.chaos import generate_scenario_for_seed
-from shoal.play.faults.fork import remove_faults_after_times
-from shoal.play.log import Emit
 from shoal.report.data_folders import FolderCopy
+from shoal.runs.faults.chaos import generate_scenario_for_seed
+from shoal.runs.faults.fork import remove_faults_after_times
+from shoal.runs.log import Emit
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import FaultSelection

@@ -9,8 +9,8 @@ from urllib.parse import quote
 import msgspec
 
 from shoal.node.model.visible import escape_control_characters
-from shoal.play.kept_histories import export_for_jepsen
 from shoal.report.summary import format_timed_event, summary
+from shoal.runs.kept_histories import export_for_jepsen
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.model import Scenario

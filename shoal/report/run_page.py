@@ -5,11 +5,11 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.play.faults.fork import latest_fault_removal_times
 from shoal.report import sequence_diagram
 from shoal.report.summary import summary, undecided_reasons
 from shoal.report.system_under_test import duplicated_writes, system_report_data, traffic_plots
 from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_table_rows
+from shoal.runs.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.descriptions import describe_step

@@ -8,11 +8,11 @@ from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
-from shoal.play.checks.started import has_user_programs_under_test
 from shoal.report import sequence_diagram
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import table_lines
+from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES

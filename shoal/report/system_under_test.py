@@ -14,8 +14,8 @@ from shoal.judge import Finding, Operation
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.isolation.anomalies import describe_client_and_time, describe_transaction_steps
 from shoal.judge.isolation.plain_names import readable_anomaly_name
-from shoal.play.observers.leaders import LEADERS
-from shoal.play.observers.senders import describe_busiest
+from shoal.runs.observers.leaders import LEADERS
+from shoal.runs.observers.senders import describe_busiest
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult

@@ -7,7 +7,7 @@ from shoal.docker import api
 from shoal.docker.api.containers import State
 from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.tracker import Verb, lifecycle_call
-from shoal.play.checks.convergence import MAY_NOT_PING, NO_PING
+from shoal.runs.checks.convergence import MAY_NOT_PING, NO_PING
 from shoal.scenario.schema.model import KillStep, LifecycleStep, RestartStep, StartStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scripting.logs import LogLine

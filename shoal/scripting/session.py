@@ -25,8 +25,8 @@ from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
-from shoal.play.background import is_background_step
-from shoal.play.run import Run
+from shoal.runs.background import is_background_step
+from shoal.runs.run import Run
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
 from shoal.scenario.files.paths import with_absolute_folders
 from shoal.scenario.results.result import StepResult

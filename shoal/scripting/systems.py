@@ -11,7 +11,7 @@ from shoal.docker.deployment.set_up import set_up
 from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
-from shoal.play.ready_clients.preparation import prepare_stores
+from shoal.runs.ready_clients.preparation import prepare_stores
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import structs
 
 from shoal.judge.verdict import Verdict
-from shoal.play.workload.clients import WorkloadRunner as Clients
+from shoal.runs.workload.clients import WorkloadRunner as Clients
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds

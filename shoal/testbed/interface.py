@@ -1,6 +1,6 @@
 """Defines Testbed, the interface between a scenario and a world: a simulation or a live cluster.
 
-A run (play/run.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
+A run (runs/run.py) uses only this protocol. If a world cannot do something, it raises Unsupported, and the
 message names the world that can.
 """
 

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from shoal.cluster.calls.entries import Call, Link
 from shoal.judge.verdict import Line
-from shoal.play.checks.automatic.comeback import ComebackCheck
+from shoal.runs.checks.automatic.comeback import ComebackCheck
 from shoal.trial.evidence.background import PeriodicCallEnded
 from shoal.trial.evidence.breakage import Symptoms
 from shoal.trial.evidence.expected_writes import Faults

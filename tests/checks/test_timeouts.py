@@ -27,8 +27,8 @@ FIXED = {
     ),
     "it is part of an experiment": (
         "shoal/trial/procedures/outages.py HANG_S",
-        "shoal/play/sequence.py COMMAND_S",
-        "shoal/play/ready_clients/connection.py GRACE_S",
+        "shoal/runs/sequence.py COMMAND_S",
+        "shoal/runs/ready_clients/connection.py GRACE_S",
         "shoal/databases/drivers/zookeeper.py SESSION_S",
     ),
     "the work goes on after it": (

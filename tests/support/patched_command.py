@@ -20,7 +20,7 @@ from unittest import mock
 
 import pytest
 
-from shoal.play.checks.parties import FailureCauseClassifier
+from shoal.runs.checks.parties import FailureCauseClassifier
 from tests.support import warm_command
 lazy from shoal.trial import runner
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from shoal.docker.api.containers import Container, State
 from shoal.engines.simulator import loop
 from shoal.node.tasks import TaskScope
-from shoal.play.checks.workload_history import judge_workload
-from shoal.play.workload import clients as workloads
+from shoal.runs.checks.workload_history import judge_workload
+from shoal.runs.workload import clients as workloads
 from shoal.scenario.files.load import parse
 from shoal.testbed.interface import Outcome
 

@@ -5,8 +5,8 @@ import json
 from shoal.engines.simulator.play import play
 from shoal.judge import Operation, Outcome
 from shoal.judge.by_model.table import judge
-from shoal.play.checks.parties import FailureCauseClassifier
-from shoal.play.observers.slowdowns import InfrastructureSlowdown
+from shoal.runs.checks.parties import FailureCauseClassifier
+from shoal.runs.observers.slowdowns import InfrastructureSlowdown
 from shoal.scenario.files.load import parse
 
 OVERLAPPING = 10

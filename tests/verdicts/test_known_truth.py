@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from shoal.engines.live.play import play
-from shoal.play.observers.leaders import describe_split_brain
+from shoal.runs.observers.leaders import describe_split_brain
 from tests.support.choice import for_releases
 from tests.tools.known_truth.cases import Case, drawn
 from tests.tools.known_truth.explore import checked
@@ -81,12 +81,12 @@ def test_a_leader_that_appears_just_before_the_final_read_counts():
     [
         (
             replace(RIGHT, mistake="forgets", answer_s=0.3, faults=(KILL | {"at": "0.1s"},)),
-            "shoal.play.checks.workloads.with_write_counts_around_faults",
+            "shoal.runs.checks.workloads.with_write_counts_around_faults",
             lambda result, _: result,
         ),
         (
             replace(RIGHT, mistake="deposed leader", leader="rw"),
-            "shoal.play.observers.watches.WatchRecorder.describe_competing_leaders",
+            "shoal.runs.observers.watches.WatchRecorder.describe_competing_leaders",
             lambda self: asyncio.sleep(0, describe_split_brain(self.answers)),
         ),
         (replace(RIGHT, lag_s=15), "shoal.scenario.schema.background.ScenarioTraffic.settle_s", 5.0),
@@ -97,7 +97,7 @@ def test_a_leader_that_appears_just_before_the_final_read_counts():
         ),
         (
             replace(RIGHT, stall=("node-1", 1, 2)),
-            "shoal.play.checks.parties.FailureCauseClassifier._discount",
+            "shoal.runs.checks.parties.FailureCauseClassifier._discount",
             lambda *_, **__: None,
         ),
     ],

@@ -7,8 +7,8 @@ import shoal
 from shoal.engines.simulator.play import play
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.model.gaps import GapLog
-from shoal.play.checks.parties import FailureCauseClassifier
-from shoal.play.observers.slowdowns import InfrastructureSlowdown
+from shoal.runs.checks.parties import FailureCauseClassifier
+from shoal.runs.observers.slowdowns import InfrastructureSlowdown
 from shoal.scenario.files.load import parse
 
 PAIR = """
@@ -67,7 +67,7 @@ def test_a_scenario_gets_its_verdict(head, steps, said, word):
 @pytest.mark.parametrize(("files", "word"), [("", "failed"), (ROLE, "undecided")])
 def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monkeypatch):
     monkeypatch.setattr(
-        "shoal.play.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
+        "shoal.runs.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
         lambda self, now: [self.make_finding(now.at, "planted")],
     )
     verdict = play(parse(f"{PAIR}{files}lasts: 2s")).result.verdict

@@ -17,11 +17,11 @@ from shoal.engines.search.failures import signature
 from shoal.engines.simulator.play import play
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.node.model.gaps import GapLog
-from shoal.play.checks.invariants.invariant import ProblemKey
-from shoal.play.checks.invariants.leaks import NoResourceLeakInvariant
-from shoal.play.checks.parties import FailureCauseClassifier
-from shoal.play.observers.slowdowns import InfrastructureSlowdown
 from shoal.report.summary import undecided_reasons
+from shoal.runs.checks.invariants.invariant import ProblemKey
+from shoal.runs.checks.invariants.leaks import NoResourceLeakInvariant
+from shoal.runs.checks.parties import FailureCauseClassifier
+from shoal.runs.observers.slowdowns import InfrastructureSlowdown
 from shoal.scenario.files.load import parse
 
 WORDINGS = ("it broke", "no such image", "exit code 139", NO_RESULT, "a. So this does not count: b")

@@ -180,7 +180,7 @@ WAYS = {
         "leaks is broken",
         PAIR + "lasts: 2s",
         (
-            "shoal.play.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
+            "shoal.runs.checks.invariants.leaks.NoResourceLeakInvariant.find_violations",
             lambda self, now: [self.make_finding(now.at, "planted")],
         ),
     ),
@@ -214,7 +214,7 @@ WAYS = {
         "undecided",
         "watch busy stopped",
         app() + "watch: {busy: {containers: [app], command: [date]}}\nlasts: 5s",
-        ("shoal.play.observers.watches.ANSWERS_MAX", 3),
+        ("shoal.runs.observers.watches.ANSWERS_MAX", 3),
     ),
     "idle fault": Way("undecided", "touched nothing", PAIR + CUT),
     "no operation": Way("undecided", "printed no operation", app("hello") + SET),

@@ -12,8 +12,8 @@ from shoal.judge.isolation.levels import LEVELS
 from shoal.judge.jepsen import BadHistory, escape_surrogates, freeze_json
 from shoal.scenario.workload_models.foreign import NAMES, judge_history_file
 lazy from shoal.judge.verdict import Verdict
-lazy from shoal.play.kept_histories import judge_saved_run
 lazy from shoal.report.summary import verdict_line, verdict_reason_lines, workload_lines
+lazy from shoal.runs.kept_histories import judge_saved_run
 
 
 def _parse_initial_value(_context: object, _option: object, text: str | None) -> Any:

@@ -12,7 +12,7 @@ from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.docker.compose.program.reading import InvalidComposeProject, read_model
 lazy from shoal.docker.compose.scenario_project import ComposeReader, read_project_with_default_variables
 lazy from shoal.docker.compose.servers import ready_client_suggestions
-lazy from shoal.play.checks.invariants.catalogue import KINDS
+lazy from shoal.runs.checks.invariants.catalogue import KINDS
 lazy from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
 lazy from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
 lazy from shoal.scenario.files.node_settings import setting_notices

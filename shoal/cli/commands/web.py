@@ -21,7 +21,7 @@ lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.engines.simulator.playback import SimulationPageSource
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
-lazy from shoal.play.faults.chaos import generate_scenario_for_seed
+lazy from shoal.runs.faults.chaos import generate_scenario_for_seed
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.web.address import open_live_page_socket
 lazy from shoal.web.server import LivePageServer

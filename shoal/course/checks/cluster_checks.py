@@ -21,10 +21,10 @@ from shoal.engines.simulator.cluster.recording import InitialState
 from shoal.engines.simulator.stub_gaps import REMEDY
 from shoal.judge.verdict import Verdict
 from shoal.node.model.gaps import Gap
-from shoal.play.checks.expectations import FailedProbe
-from shoal.play.checks.invariants.catalogue import create_invariants
-from shoal.play.checks.invariants.runner import INTERVAL_S
-from shoal.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
+from shoal.runs.checks.expectations import FailedProbe
+from shoal.runs.checks.invariants.catalogue import create_invariants
+from shoal.runs.checks.invariants.runner import INTERVAL_S
+from shoal.runs.sequence import execute_steps_and_judge, set_up_and_execute_steps
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.gaps import verdict_despite
 from shoal.scenario.schema.model import Scenario, fault_duration_of

@@ -3,7 +3,7 @@
 import shlex
 
 from shoal.course.lab import Condition
-from shoal.play.checks.expectations import FailedProbe
+from shoal.runs.checks.expectations import FailedProbe
 from shoal.scenario.schema.model import RunStep
 
 STAND_IN = "look"

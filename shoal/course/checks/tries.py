@@ -9,7 +9,7 @@ from msgspec.structs import asdict, replace
 from shoal.course.grade import ConditionOutcome, Examine
 from shoal.course.lab import Condition, Lab
 from shoal.judge.verdict import Verdict
-from shoal.play.faults.chaos import generate_scenario_for_seed
+from shoal.runs.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.schema.model import RunStep, Scenario
 from shoal.scenario.validation import problems as validation
 from shoal.scenario.validation.faults import chaos_problems

@@ -11,7 +11,7 @@ from shoal.course.loading.image_lab_errors import find_image_lab_errors
 from shoal.course.maelstrom import steps
 from shoal.course.maelstrom.adversary import POINT_KINDS
 from shoal.course.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.play.checks.invariants.catalogue import KINDS
+from shoal.runs.checks.invariants.catalogue import KINDS
 from shoal.scenario.schema.declared import node_names
 from shoal.scenario.schema.site_members import takes_sites
 from shoal.scenario.validation import limits

@@ -8,7 +8,7 @@ from shoal.course.maelstrom.adversary import LASTING_KINDS
 from shoal.course.maelstrom.messages import is_client
 from shoal.course.maelstrom.network import Link, MessageFate
 from shoal.judge.verdict import Verdict
-from shoal.play.checks.idle_faults import check_random_faults_had_effect
+from shoal.runs.checks.idle_faults import check_random_faults_had_effect
 
 LONGER = "raise --time-limit or --rate"
 NO_MESSAGE = f"no message met it: {LONGER}, or choose another fault"

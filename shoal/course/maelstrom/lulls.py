@@ -29,7 +29,7 @@ REAL_S_MAX = 2.0
 def log_uniform_up_to(rng: random.Random, low: float, high: float) -> float:
     """Return a log-uniform random number between ``low`` and ``high``, or ``high`` if high <= low.
 
-    Do not merge this with log_uniform in play/faults/drawing.py, because existing seeds would give
+    Do not merge this with log_uniform in runs/faults/drawing.py, because existing seeds would give
     different runs. This function rounds differently, and consumes no random number if high <= low.
     """
     return low * math.pow(high / low, rng.random()) if high > low else high

@@ -16,7 +16,7 @@ from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.engines.guest.inside.device import GuestToHostConnection
-from shoal.play.sequence import set_up_and_execute_steps
+from shoal.runs.sequence import set_up_and_execute_steps
 from shoal.system.linux import syscalls
 
 SETTLE_S = 2.0

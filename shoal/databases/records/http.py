@@ -4,7 +4,7 @@ from shoal.databases.record import Database
 
 RECORD = Database(
     name="http",
-    driver="",  # its session reads those requests from the scenario, so it lies in shoal/play/ready_clients
+    driver="",  # its session reads those requests from the scenario, so it lies in shoal/runs/ready_clients
     models=("register", "causal"),
     consistencies=("default",),
     login_keys=(),

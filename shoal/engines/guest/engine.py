@@ -14,8 +14,8 @@ from shoal.engines.guest.archives.images import ImageSources
 from shoal.engines.guest.experiment import Experiment
 from shoal.engines.guest.messages import Variation
 from shoal.engines.guest.shrink import GuestScenarioShrinker, seeds_likely_to_fail_alike
-from shoal.play.log import Emit, ignore_progress
 from shoal.report.data_folders import FolderCopy, period_to_copy
+from shoal.runs.log import Emit, ignore_progress
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result

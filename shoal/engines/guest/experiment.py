@@ -31,9 +31,9 @@ from shoal.engines.live.refusals import check_scenario_is_playable
 from shoal.engines.progress import Progress
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.search.pools.process_pool import assign_cpus, play_seeds_on_dask
-from shoal.play.log import Emit, ignore_progress
 from shoal.report.data_folders import FolderCopy
 from shoal.report.difference import first_difference
+from shoal.runs.log import Emit, ignore_progress
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.node_settings import has_internet
 from shoal.scenario.files.write import scenario_to_yaml

@@ -37,7 +37,7 @@ from shoal.engines.guest.processor import processor_identity
 from shoal.engines.live.temporary import required_etcd_member_count
 from shoal.engines.progress import Progress
 from shoal.node.builtin_images.interpreter import probe_interpreter
-from shoal.play.deployment import deployment_only_scenario
+from shoal.runs.deployment import deployment_only_scenario
 from shoal.scenario.files.paths import map_folder_paths
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.injections import has_call_faults

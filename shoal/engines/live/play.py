@@ -22,9 +22,9 @@ from shoal.engines.live.refusals import (
 )
 from shoal.engines.live.temporary import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed
-from shoal.play.faults.chaos import generate_scenario_for_seed
-from shoal.play.log import Emit, ignore_progress
-from shoal.play.timeline import TimelinePlayer
+from shoal.runs.faults.chaos import generate_scenario_for_seed
+from shoal.runs.log import Emit, ignore_progress
+from shoal.runs.timeline import TimelinePlayer
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput

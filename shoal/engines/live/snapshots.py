@@ -19,7 +19,7 @@ from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.status import SegmentTables, StoredItem
 from shoal.node.observe.status import TUNNEL
 from shoal.node.state import keys
-from shoal.play.checks.invariants.records import (
+from shoal.runs.checks.invariants.records import (
     DecodedStoreCache,
     combine_stores,
     fault_snapshot,

@@ -20,8 +20,8 @@ from msgspec.structs import replace
 from shoal.docker.deployment.container_body import FOREVER, command_of
 from shoal.engines.search.shrinking import BaseShrinker
 from shoal.judge.verdict import Finding
-from shoal.play.faults.chaos import generate_scenario_for_seed
-from shoal.play.faults.fewer import ROUNDING_S, truncate_scenario, without_faults
+from shoal.runs.faults.chaos import generate_scenario_for_seed
+from shoal.runs.faults.fewer import ROUNDING_S, truncate_scenario, without_faults
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema import model

@@ -13,7 +13,7 @@ from shoal.engines.simulator import play as simulator
 from shoal.engines.simulator.explore import explore
 from shoal.engines.simulator.package_versions import describe_versions
 from shoal.engines.simulator.shrink import SimulatorShrinker
-from shoal.play.log import Emit, ignore_progress
+from shoal.runs.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import Scenario

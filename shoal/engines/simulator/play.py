@@ -19,9 +19,9 @@ from shoal.engines.simulator.message_recorder import ContainerMessageRecorder
 from shoal.engines.simulator.testbed import SimulatedTestbed, open_simulation
 from shoal.engines.simulator.world import World, WorldListener, rng_for_component
 from shoal.node.interfaces import Channel
-from shoal.play.faults.chaos import generate_scenario_for_seed
-from shoal.play.log import Emit, ignore_progress
-from shoal.play.timeline import TimelinePlayer
+from shoal.runs.faults.chaos import generate_scenario_for_seed
+from shoal.runs.log import Emit, ignore_progress
+from shoal.runs.timeline import TimelinePlayer
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.declared import all_programs, is_python

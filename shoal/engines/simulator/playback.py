@@ -14,7 +14,7 @@ from shoal.node.agent import Agent
 from shoal.node.config import NodeConfig
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
-from shoal.play.faults.fork import remove_faults_after_times
+from shoal.runs.faults.fork import remove_faults_after_times
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of

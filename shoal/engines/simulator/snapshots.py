@@ -15,7 +15,7 @@ from shoal.node.datapath.segment import Segment
 from shoal.node.model.address import format_ipv4, format_mac
 from shoal.node.model.network import ANY_IPV4
 from shoal.node.state import keys
-from shoal.play.checks.invariants.records import (
+from shoal.runs.checks.invariants.records import (
     CombinedStoreRecords,
     DecodedStoreCache,
     combine_stores,

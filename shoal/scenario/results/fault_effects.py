@@ -1,7 +1,7 @@
 """Defines and formats FaultEffect, which says how many packets, calls or containers a fault affected.
 
 A fault is called idle only if no traffic was exposed to it. A 1 % `loss` that saw 20 packets and dropped none
-is not idle, and neither is an `mtu` that all packets fit through. play/faults/hit_counter.py counts.
+is not idle, and neither is an `mtu` that all packets fit through. runs/faults/hit_counter.py counts.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

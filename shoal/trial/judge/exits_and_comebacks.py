@@ -1,18 +1,18 @@
-"""Judges exits and comebacks. play/checks/automatic decides, and this names the finding."""
+"""Judges exits and comebacks. runs/checks/automatic decides, and this names the finding."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from shoal.play.checks.automatic.comeback import NO_RESTART_POLICY, ComebackCheck
-from shoal.play.checks.automatic.crashes import (
+from shoal.runs.checks.automatic.comeback import NO_RESTART_POLICY, ComebackCheck
+from shoal.runs.checks.automatic.crashes import (
     check_no_crash,
     digest_of_exit,
     is_error_exit,
     is_fatal_exit,
     was_taken_down,
 )
-from shoal.play.checks.automatic.facts import Facts
-from shoal.play.checks.automatic.programs import Program
+from shoal.runs.checks.automatic.facts import Facts
+from shoal.runs.checks.automatic.programs import Program
 from shoal.testbed.exits import FATAL_SIGNALS, ProgramExit
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import TryFinding

@@ -18,7 +18,7 @@ from shoal.engines.live.compose.private_copies import CopyPolicy
 from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.engines.live.temporary import IDLE_PAUSE_S
 from shoal.engines.live.testbed import LiveTestbed
-from shoal.play.run import Run
+from shoal.runs.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.docker_proxy.declaration import Declarations

@@ -17,7 +17,7 @@ from shoal.engines.live.compose.runner import ComposeProgressLogger
 from shoal.engines.live.interrupts import run_until_interrupt
 from shoal.engines.live.temporary import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed
-from shoal.play.local_command import run_local_command
+from shoal.runs.local_command import run_local_command
 from shoal.scenario.schema.model import Scenario
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Unsupported

@@ -9,7 +9,7 @@ from shoal.docker.compose.idle import dependents_of
 from shoal.docker.deployment.set_up import set_up
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.live.compose.runner import ComposeProjectRunner
-from shoal.play.run import Run
+from shoal.runs.run import Run
 from shoal.testbed.interface import StepFailed
 from shoal.trial.live.tests_service import start_with_tests_service
 from shoal.trial.stage.stage import ExperimentsStopped

@@ -10,7 +10,7 @@ from shoal.docker.compose.project import DeployableComposeProject
 from shoal.engines.live.compose.runner import ComposeProgressLogger, Log
 from shoal.engines.live.play import refuse_if_unplayable
 from shoal.judge.verdict import Line
-from shoal.play.log import Emit, ignore_progress
+from shoal.runs.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.testbed.interface import Unsupported

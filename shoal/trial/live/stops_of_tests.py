@@ -11,7 +11,7 @@ from shoal.cluster.calls.entries import is_troubled
 from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.compose.runner import COMPLETED
 from shoal.node.model.gaps import Gap
-from shoal.play.checks.automatic.disturbances import ApiRequest
+from shoal.runs.checks.automatic.disturbances import ApiRequest
 from shoal.scenario.schema.model import LifecycleStep
 from shoal.testbed.interface import StepFailed
 from shoal.trial.docker_proxy.state import Changes

@@ -3,10 +3,10 @@
 import dataclasses
 from collections.abc import Callable, Collection, Sequence
 
-from shoal.play.checks.automatic.comeback import ComebackCheck
-from shoal.play.checks.automatic.facts import Facts
-from shoal.play.checks.automatic.probes import RecoveryProber
-from shoal.play.checks.automatic.programs import Program
+from shoal.runs.checks.automatic.comeback import ComebackCheck
+from shoal.runs.checks.automatic.facts import Facts
+from shoal.runs.checks.automatic.probes import RecoveryProber
+from shoal.runs.checks.automatic.programs import Program
 from shoal.trial.judge.exits_and_comebacks import ailing_containers, facts_with_baseline, own_exits
 from shoal.trial.procedures.late_jobs import is_used_by_tests, may_be_job, sort_into_jobs_and_daemons
 from shoal.trial.procedures.trial import CopyReplaced, Trial

@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from shoal.play.checks.automatic.crashes import UP_S
-from shoal.play.checks.automatic.programs import Program
+from shoal.runs.checks.automatic.crashes import UP_S
+from shoal.runs.checks.automatic.programs import Program
 from shoal.trial.procedures.trial import Trial
 from shoal.trial.records import UnclearExit
 

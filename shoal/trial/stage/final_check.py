@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
 from shoal.cluster.record import ClusterError
-from shoal.play.checks.assertions import ASSERTIONS_HOLD
+from shoal.runs.checks.assertions import ASSERTIONS_HOLD
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.testbed.interface import Unsupported
 from shoal.trial.judge.kinds import new_finding

@@ -19,7 +19,7 @@ from shoal.docker.compose.project import DeployableComposeProject
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
-from shoal.play.run import Run
+from shoal.runs.run import Run
 from shoal.scenario.results.failed_tests import NAMES_MAX, failed_tests
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step

@@ -8,7 +8,7 @@ from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.names import NAME, PROJECT_LABEL
 from shoal.docker.deployment.commands import last_line
 from shoal.node.text import without_terminal_codes
-from shoal.play.run import Run
+from shoal.runs.run import Run
 from shoal.system.masking.known import known_secrets
 from shoal.testbed.interface import Testbed
 

@@ -13,7 +13,7 @@ from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile
 from shoal.course.submissions import write_files
 from shoal.course.workplace import StudentLabFolder
-from shoal.play.checks.invariants.partitions import PartitionBlocksFramesInvariant
+from shoal.runs.checks.invariants.partitions import PartitionBlocksFramesInvariant
 from tests.shoal.course.handing_in import grade as grade_class
 from tests.shoal.course.handing_in import hand_in
 from tests.support.warm_command import warm_shoal

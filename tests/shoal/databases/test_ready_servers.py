@@ -15,7 +15,7 @@ from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.databases.credentials import Login
 from shoal.databases.session import AccessDenied, NoEffect, NotPrimary, Unconfirmed
 from shoal.judge import Outcome
-from shoal.play.ready_clients import connection
+from shoal.runs.ready_clients import connection
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from tests.support.loopback_tunnels import connect_on_loopback

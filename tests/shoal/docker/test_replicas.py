@@ -5,7 +5,7 @@ import pytest
 from shoal.docker.compose.replicas import unaffected_replica_notes
 from shoal.docker.compose.scenario_project import ComposeReader
 from shoal.docker.deployment.commands import TrackedContainer
-from shoal.play.faults.chaos import generate_scenario_for_seed
+from shoal.runs.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.containers import ScenarioContainer

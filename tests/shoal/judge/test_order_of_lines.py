@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from shoal.judge import History, Queue, Register, Set, linearizable, read_history
-from shoal.play.checks.rules import LATE_S, check_output_against_rule
+from shoal.runs.checks.rules import LATE_S, check_output_against_rule
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.rules import ScenarioRule
 from shoal.testbed.transcript import ContainerOutput
@@ -72,6 +72,6 @@ def test_an_answer_behind_other_text_is_not_taken_for_none():
 
 
 def test_a_history_that_is_too_long_is_no_pass(monkeypatch):
-    monkeypatch.setattr("shoal.play.checks.rules.read_history", partial(read_history, operations_max=3))
+    monkeypatch.setattr("shoal.runs.checks.rules.read_history", partial(read_history, operations_max=3))
     assert live(*client(*register(2))) == "passed"
     assert live(*client(*register(2), ("read", None, 2))) == "undecided"

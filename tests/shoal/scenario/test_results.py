@@ -8,8 +8,8 @@ from msgspec import structs
 
 from shoal.judge import Operation
 from shoal.judge.verdict import Finding, Harm, Line
-from shoal.play.disk_context import STRICT, append_disk_fault_remarks
-from shoal.play.faults.record import Fault
+from shoal.runs.disk_context import STRICT, append_disk_fault_remarks
+from shoal.runs.faults.record import Fault
 from shoal.scenario.results import assertions, causes, failed_tests
 from shoal.scenario.results.acceptance import with_accepted_failures
 from shoal.scenario.results.coverage import Coverage

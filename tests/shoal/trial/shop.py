@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 from unittest import mock
 
 from shoal.node.programs.resolve import NameNotResolved, address_of
-from shoal.play.checks.automatic.comeback import ComebackCheck
+from shoal.runs.checks.automatic.comeback import ComebackCheck
 from tests.shoal.trial.applications import Client, new_name, read_line, serve, store
 from tests.shoal.trial.simulated import Service, SimulatedProject
 

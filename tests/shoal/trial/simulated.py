@@ -27,8 +27,8 @@ from shoal.engines.simulator.world import Timing, WorldListener
 from shoal.node.programs.pausing import PausableCoroutine, PauseSwitch
 from shoal.node.programs.resolve import address_of
 from shoal.node.programs.table import PROGRAMS
-from shoal.play.observers.slowdowns import InfrastructureSlowdown
-from shoal.play.run import Run
+from shoal.runs.observers.slowdowns import InfrastructureSlowdown
+from shoal.runs.run import Run
 from shoal.scenario.schema.values import Seconds
 from shoal.testbed.interface import Outcome
 from shoal.trial import runner

@@ -6,9 +6,9 @@ from unittest import mock
 import pytest
 
 from shoal.cluster.calls.entries import Connection, Link
-from shoal.play.checks.automatic.comeback import ComebackCheck, ContainerState
-from shoal.play.checks.automatic.facts import Disturbance, Facts
-from shoal.play.checks.automatic.programs import Program
+from shoal.runs.checks.automatic.comeback import ComebackCheck, ContainerState
+from shoal.runs.checks.automatic.facts import Disturbance, Facts
+from shoal.runs.checks.automatic.programs import Program
 from shoal.scenario.schema.model import Scenario
 from shoal.testbed.exits import ProgramExit
 from shoal.trial import records

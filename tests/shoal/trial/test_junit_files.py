@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from shoal.play.local_command import run_local_command
+from shoal.runs.local_command import run_local_command
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.schema.exec_step import ExecStep
 from shoal.scenario.schema.values import Seconds

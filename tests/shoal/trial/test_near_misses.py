@@ -7,7 +7,7 @@ import pytest
 
 from shoal.cluster.calls.entries import Link
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.play.checks.automatic.comeback import ContainerState
+from shoal.runs.checks.automatic.comeback import ContainerState
 from shoal.scenario.results.result import Line
 from shoal.trial import records
 from shoal.trial.evidence import new_lines, waits

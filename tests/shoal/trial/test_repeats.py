@@ -9,8 +9,8 @@ from unittest import mock
 
 import pytest
 
-from shoal.play.checks.assertions import ASSERTIONS_HOLD
-from shoal.play.run import Run
+from shoal.runs.checks.assertions import ASSERTIONS_HOLD
+from shoal.runs.run import Run
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.views import FAILED_IN_VIEW
 from shoal.trial.plan.schedule import FIRST_COPY, Schedule

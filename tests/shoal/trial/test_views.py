@@ -13,7 +13,7 @@ from unittest import mock
 
 import pytest
 
-from shoal.play.local_command import LocalCommands, run_local_command
+from shoal.runs.local_command import LocalCommands, run_local_command
 from shoal.scenario.schema.exec_step import ExecStep
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.live import folder_copy

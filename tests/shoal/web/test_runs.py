@@ -11,8 +11,8 @@ from shoal.engines.simulator.playback import record_simulation
 from shoal.judge import Finding, Verdict
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
-from shoal.play.faults.fork import remove_faults_after_times
 from shoal.report.run_page import run_page_data
+from shoal.runs.faults.fork import remove_faults_after_times
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.results.result import Line, Result, WatchAnswer
 from shoal.web import document

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from shoal.cli.seed_ranges import is_seed_count, parse_seeds
 from shoal.engines.simulator.play import play
-from shoal.play.checks.invariants.catalogue import KINDS
+from shoal.runs.checks.invariants.catalogue import KINDS
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import NAMES, Find, alone, explore, ordinary, scenario, showing
 

@@ -13,9 +13,9 @@ from shoal.docker.deployment.commands import TrackedContainer
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.networks.bootstrap import INGRESS
 from shoal.node.state import keys
-from shoal.play.checks.convergence import SwarmRecoveryCheck
-from shoal.play.checks.invariants.catalogue import create_invariants
-from shoal.play.checks.invariants.runner import InvariantRunner
+from shoal.runs.checks.convergence import SwarmRecoveryCheck
+from shoal.runs.checks.invariants.catalogue import create_invariants
+from shoal.runs.checks.invariants.runner import InvariantRunner
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.system.machine import timeouts
 from shoal.testbed.interface import Testbed

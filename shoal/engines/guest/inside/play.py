@@ -39,11 +39,11 @@ from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.config import ConfigError
 from shoal.node.edge import guest_loop
 from shoal.node.errors import InvalidParameter, NodeError
-from shoal.play.deployment import DeploymentResult, deploy
-from shoal.play.faults.chaos import generate_scenario_for_seed
-from shoal.play.faults.fork import remove_faults_after_times
-from shoal.play.prompt import DebugPrompt
-from shoal.play.timeline import TimelinePlayer
+from shoal.runs.deployment import DeploymentResult, deploy
+from shoal.runs.faults.chaos import generate_scenario_for_seed
+from shoal.runs.faults.fork import remove_faults_after_times
+from shoal.runs.prompt import DebugPrompt
+from shoal.runs.timeline import TimelinePlayer
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import with_selected_faults

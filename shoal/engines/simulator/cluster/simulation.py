@@ -40,7 +40,7 @@ from shoal.node.model.choices import GeneratedValueReplayLog, RecordedRng, Value
 from shoal.node.model.network import ANY_IPV4, ANY_IPV6, lan_address6
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.node.state.keys import ROOT
-from shoal.play.sequence import set_up_and_execute_steps
+from shoal.runs.sequence import set_up_and_execute_steps
 from shoal.scenario.files.load import parse
 from shoal.testbed.interface import StepFailed
 

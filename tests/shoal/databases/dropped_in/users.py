@@ -14,13 +14,13 @@ from shoal.docker.api.containers import Config
 from shoal.docker.compose.databases import DATA_FOLDERS, declares_server_port, system_of
 from shoal.engines.live.refusals import check_scenario_is_playable
 from shoal.node.model.processes import ContainerProcesses, ProcessDetails
-from shoal.play.ready_clients import logins
-from shoal.play.ready_clients.connection import ServerConnection
-from shoal.play.ready_clients.data_places import data_places
-from shoal.play.ready_clients.settings import ServerSettings
-from shoal.play.survey import servers
-from shoal.play.survey.derivation import derive_scenario
 from shoal.report.remedies import remedies_for
+from shoal.runs.ready_clients import logins
+from shoal.runs.ready_clients.connection import ServerConnection
+from shoal.runs.ready_clients.data_places import data_places
+from shoal.runs.ready_clients.settings import ServerSettings
+from shoal.runs.survey import servers
+from shoal.runs.survey.derivation import derive_scenario
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results.stores import StoreResult
 from shoal.scenario.results.survey import FoundStore, Survey
@@ -114,7 +114,7 @@ def test_a_derived_scenario_has_its_consistency():
 
 
 def test_its_data_folder_is_found(monkeypatch):
-    monkeypatch.setattr("shoal.play.ready_clients.data_places.storage_at", lambda *_: "container")
+    monkeypatch.setattr("shoal.runs.ready_clients.data_places.storage_at", lambda *_: "container")
     (place,) = data_places("toydb", "db", running("toyd", port=7777, written_files=("/d/toy.log",)), None, ())
     assert place.folder == "/d"
 

@@ -12,7 +12,7 @@ from shoal.engines.live.compose.runner import ComposeProjectRunner
 from shoal.engines.live.interrupts import run_until_interrupt
 from shoal.engines.live.play import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed
-from shoal.play.run import Run
+from shoal.runs.run import Run
 from shoal.scenario.schema.model import Scenario
 
 PROJECT = """

@@ -11,7 +11,7 @@ from shoal.engines.simulator.play import play
 from shoal.node.networks.name_server import NameServer
 from shoal.node.programs import ping
 from shoal.node.programs.shell.shell import Shell
-from shoal.play.checks.invariants.linearizability import LinearizabilityInvariant
+from shoal.runs.checks.invariants.linearizability import LinearizabilityInvariant
 from shoal.scenario.files.load import parse
 
 ROOT = Path(__file__).parents[4]

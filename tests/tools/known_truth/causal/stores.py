@@ -11,10 +11,10 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from shoal.judge.by_model.terms import FinalState
-from shoal.play.checks.workload_history import judge_workload
-from shoal.play.workload.moving import MovingClient, MovingClients
-from shoal.play.workload.operations import Client
-from shoal.play.workload.recording import WorkloadRecording
+from shoal.runs.checks.workload_history import judge_workload
+from shoal.runs.workload.moving import MovingClient, MovingClients
+from shoal.runs.workload.operations import Client
+from shoal.runs.workload.recording import WorkloadRecording
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 from shoal.judge.by_model.terms import FinalState
 from shoal.judge.verdict import Line, Verdict
-from shoal.play.checks.rules import LATE_S, check_output_against_rule
-from shoal.play.checks.workload_history import judge_workload
-from shoal.play.disk_context import append_disk_fault_remarks
-from shoal.play.workload.recording import WorkloadRecording
+from shoal.runs.checks.rules import LATE_S, check_output_against_rule
+from shoal.runs.checks.workload_history import judge_workload
+from shoal.runs.disk_context import append_disk_fault_remarks
+from shoal.runs.workload.recording import WorkloadRecording
 from shoal.scenario.results.acceptance import with_accepted_failures
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result

@@ -15,9 +15,9 @@ from shoal.databases.credentials import Login
 from shoal.docker.api.containers import Container, State
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.judge import Outcome
-from shoal.play.checks.workload_history import judge_workload
-from shoal.play.ready_clients.client import ReadyClient
-from shoal.play.workload.clients import WorkloadRunner
+from shoal.runs.checks.workload_history import judge_workload
+from shoal.runs.ready_clients.client import ReadyClient
+from shoal.runs.workload.clients import WorkloadRunner
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.values import Seconds

@@ -1,0 +1,164 @@
+"""Checks the traffic limits that are evaluated at the end: a percentage in `may_lose`, and `latency`."""
+
+import math
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from fractions import Fraction
+
+from msgspec import structs
+
+from shoal.judge.values import counted
+from shoal.judge.verdict import Finding, Verdict
+from shoal.runs.checks.observations import RunObservations
+from shoal.runs.checks.parties import FailureCauseClassifier
+from shoal.runs.workload.traffic import (
+    SAMPLES_MAX,
+    FinishedTrafficSamples,
+    describe_unsent_requests,
+    sample_failure,
+)
+from shoal.scenario.results.failure_ids import names_up_to
+from shoal.scenario.results.outcomes import KEEPS_LIMITS, CheckOutcome, Claim
+from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
+from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
+
+TOO_MANY = f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every"
+
+
+def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each finished `traffic` entry that has `may_lose` or `latency`."""
+    for traffic in run.traffic.finished:
+        spec, verdict = traffic.spec, Verdict()
+        # The run has logged it at once if more requests failed than a fixed number allows.
+        if isinstance(spec.may_lose, int) and traffic.lost <= spec.may_lose < traffic.lost + traffic.unsent:
+            verdict = Verdict(undecided=(describe_unsent_requests(spec.name, traffic.unsent),))
+        if isinstance(spec.may_lose, str) or spec.latency:
+            verdict += judge_error_rate_and_latency(traffic, run.parties)
+        yield Claim(KEEPS_LIMITS, spec.name).judged(verdict)
+
+
+def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckOutcome:
+    """Name each finding about `may_lose` by how many requests have failed, which only the end shows."""
+    if outcome.check != KEEPS_LIMITS or not outcome.verdict.findings:
+        return outcome
+    specs = {number: spec for number, spec in enumerate(run.scenario.traffic) if spec.name == outcome.subject}
+    samples = [sample for sample in run.traffic.samples if sample.traffic in specs]
+    allowed = min((_allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
+    if not run.scenario.accept:  # one finding is enough then
+        allowed = math.inf
+    verdict = replace(outcome.verdict, findings=())
+    doubts = [f"{outcome.subject}: {TOO_MANY}"] if len(run.traffic.samples) >= SAMPLES_MAX else []
+    for finding in outcome.verdict.findings:
+        if finding.names:  # a latency
+            verdict += Verdict((finding,))
+            continue
+        named, *hidden = _losses_by_status(finding.with_doubts(*doubts), samples, allowed)
+        verdict += Verdict((named,)) + run.parties.attribute_blame(Verdict(tuple(hidden)))
+    return structs.replace(outcome, verdict=verdict)
+
+
+def _allowed_failures(limit: int | str | None, sent: int) -> float:
+    if isinstance(limit, str):
+        return math.floor(Fraction(limit.removesuffix("%").strip()) * sent / 100)
+    return math.inf if limit is None else limit
+
+
+def _losses_by_status(finding: Finding, samples: Sequence[Sample], allowed: float) -> Iterator[Finding]:
+    """Yield the finding, and one for each other answer that breaks the limit without the earlier ones."""
+    by_status: dict[int, list[Sample]] = {}
+    for sample in samples:
+        if not sample.ok:
+            by_status.setdefault(sample.status, []).append(sample)
+    groups = sorted(by_status.values(), key=lambda group: all(lost.cause != finding.cause for lost in group))
+    own, *others = groups or [[]]
+    yield replace(finding, names=names_up_to(len(own), "requests"))
+    others.sort(key=len)
+    while sum(map(len, others)) > allowed:
+        group = others.pop()
+        text = f"{finding.subject}: {counted(len(group), 'more request')} failed: {group[-1].said}"
+        facts = replace(sample_failure(group[-1]), names=names_up_to(len(group), "requests"))
+        yield facts.as_finding("traffic", text, group[-1].ended, finding.subject)
+
+
+def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: FailureCauseClassifier) -> Verdict:
+    """Return the verdict on the error rate and the latency limits of an entry of `traffic`."""
+    spec, verdict = traffic.spec, Verdict()
+    if traffic.is_cut:
+        return _undecided_verdict(traffic, TOO_MANY)
+    if not traffic.samples:
+        return _undecided_verdict(traffic, "no request was sent: let the run last longer")
+    if isinstance(spec.may_lose, str):
+        verdict += _check_error_rate(traffic, Fraction(spec.may_lose.removesuffix("%").strip()), parties)
+    for name, limit_s in spec.latency.items():
+        verdict += _check_latency(traffic, name, limit_s, parties)
+    return verdict
+
+
+def _check_error_rate(
+    traffic: FinishedTrafficSamples, percent: Fraction, parties: FailureCauseClassifier
+) -> Verdict:
+    failed, sent = [sample for sample in traffic.samples if not sample.ok], len(traffic.samples)
+    text = (
+        f"{len(failed):,} of {sent:,} requests failed ({format_percentage(len(failed), sent)}), "
+        f"and only {traffic.spec.may_lose} may"
+    )
+    if failed:
+        text += f": {failed[-1].said}"
+    facts = sample_failure(failed[-1]) if failed else NO_FACTS
+    return _check_share_of_bad_requests(traffic, failed, percent, text, facts, parties)
+
+
+def _check_latency(
+    traffic: FinishedTrafficSamples, name: str, limit_s: float, parties: FailureCauseClassifier
+) -> Verdict:
+    samples, percent = traffic.samples, Fraction(name.removeprefix("p"))
+    measured_s = percentile(sorted(sample.took_s for sample in samples), percent)
+    text = (
+        f"{name} of {len(samples):,} requests is {format_latency(measured_s)}, "
+        f"and the limit is {format_latency(limit_s)}"
+    )
+    overhead_s = traffic.overhead_s + (percentile(traffic.waits_s, percent) if traffic.waits_s else 0.0)
+    if limit_s < measured_s <= limit_s + overhead_s:
+        own = f"Shoal needs up to {format_latency(overhead_s)} of that to handle a request"
+        return _undecided_verdict(traffic, f"{text}, but {own}: choose a higher limit")
+    if measured_s <= limit_s and not any(sample.ok for sample in samples):
+        return _undecided_verdict(
+            traffic, f"no request succeeded, so its latency says nothing: {samples[-1].said}"
+        )
+    if measured_s > limit_s:
+        limit_s += overhead_s
+    slow = [sample for sample in samples if sample.took_s > limit_s]
+    facts = FailureFacts(name, names=names_up_to(1000 * measured_s, "ms"))
+    return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, facts, parties)
+
+
+def _check_share_of_bad_requests(
+    traffic: FinishedTrafficSamples,
+    bad: Sequence[Sample],
+    percent: Fraction,
+    text: str,
+    facts: FailureFacts,
+    parties: FailureCauseClassifier,
+) -> Verdict:
+    """Return a failed verdict with the message ``text`` if over ``percent`` of requests are in ``bad``.
+
+    ``bad`` holds the failed or slow requests. The verdict is undecided if requests that Shoal had to skip
+    could have exceeded the limit.
+    """
+    name, allowed = traffic.spec.name, math.floor(percent * (len(traffic.samples) + traffic.unsent) / 100)
+    if len(bad) + traffic.unsent <= allowed:
+        return Verdict()
+    if len(bad) <= allowed:
+        return Verdict(undecided=(describe_unsent_requests(name, traffic.unsent),))
+
+    def is_excused(sample: Sample) -> bool:
+        return parties.slowdown_that_explains(sample.ended, is_history=False) is not None
+
+    # Excused requests come last, so the finding is excused only if the others keep the limit.
+    one_too_many = sorted(bad, key=is_excused)[allowed]
+    finding = facts.as_finding("traffic", f"{name}: {text}", one_too_many.ended, subject=name)
+    return parties.attribute_blame(Verdict((finding,)))
+
+
+def _undecided_verdict(traffic: FinishedTrafficSamples, reason: str) -> Verdict:
+    return Verdict(undecided=(f"{traffic.spec.name}: {reason}",))
