@@ -1,5 +1,5 @@
 """Starts and stops clusters on this machine, tracks their processes, and has the clients that talk to them.
 
-live/ has the processes of a live cluster, and testbed/ plays scenarios on a live cluster. simulated/ lets the
-docker and `shoal` commands talk to a simulation through the same kinds of socket.
+live/ has the processes of a live cluster, and hosts/ operates one host, on any machine. capture/ writes
+packets to files, calls/ keeps the log of calls, and folder_sync/ the private copies of mounted folders.
 """

@@ -1,1 +1,1 @@
-"""Defines the testbed interface, and the code that its simulated and live implementations share."""
+"""Defines what an engine offers to a run (interface.py), and has the code that the engines share."""

@@ -5,17 +5,19 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 MAP = (ROOT / "ARCHITECTURE.md").read_text()
-ENTRY = re.compile(r"^( *)([\w.]+/?) {2,}\S", re.MULTILINE)
+ENTRY = re.compile(r"^(|  )((?:\w+/ )+) +\S", re.MULTILINE)
 
 
 def drawn() -> list[str]:
     """Every path in the tree of folders."""
     tree = MAP.partition("## Folders")[2].split("```")[1]
     found, parent = [], ""
-    for indent, name in ENTRY.findall(tree):
-        parent = parent if indent else name
-        if len(indent) <= 2:
-            found.append(parent + name if indent else name)
+    for indent, names in ENTRY.findall(tree):
+        if indent:
+            found += [parent + name for name in names.split()]
+        else:
+            parent = names.strip()
+            found.append(parent)
     return found
 
 
@@ -33,10 +35,13 @@ def test_every_package_is_on_the_map() -> None:
     assert packages - set(drawn()) == set()
 
 
-def test_every_answer_is_where_the_map_says() -> None:
-    answers = re.findall(r"^\|[^|]+\| (?:`(\w+)` in )?`([\w/.]+)` \|$", MAP, re.MULTILINE)
-    assert len(answers) == MAP.count("\n| ") - 1, "each row below the header names one file"
-    for name, path in answers:
-        source = (ROOT / path).read_text()
-        definition = rf"^ *(async def|def|class) {name}\b|^{name}(:| =)"
-        assert not name or re.search(definition, source, re.MULTILINE), f"{path} has no {name}"
+def test_each_inner_folder_that_the_map_names_exists() -> None:
+    described = re.findall(r"^  (\w+)/ {2,}(.*(?:\n {17}.*)*)", MAP.partition("## Folders")[2], re.MULTILINE)
+    missing = [
+        f"{outer}/{inner}"
+        for outer, words in described
+        for inner in re.findall(r"\b(\w+)/(?!\w)", words)
+        if not any((ROOT / package / outer / inner).is_dir() for package in ("shoal", "node"))
+    ]
+    assert described
+    assert missing == []

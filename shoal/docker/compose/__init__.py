@@ -1,1 +1,1 @@
-"""Makes a Compose project part of a scenario."""
+"""Makes a Compose project part of a scenario. Begin with project.py; program/ runs Docker Compose."""
