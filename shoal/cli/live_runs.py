@@ -131,6 +131,9 @@ class LivePlayer(SeedPlayer[Result, _RunRecording]):
         result = play_past_accepted_failures(play_once, self.scenario)
         return PlayedRun(with_gaps(result, self.gaps_of(result)), recording)
 
+    def knows_unfinished_run(self) -> bool:
+        return self._cut_short is not None
+
     def unfinished_run(self, seed: int) -> _LiveRun:
         not_begun = Result(title=self.scenario.title, world="live", seed=seed)
         return self._cut_short or PlayedRun(not_begun.as_interrupted())

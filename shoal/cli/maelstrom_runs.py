@@ -70,7 +70,7 @@ class MaelstromTest(MaelstromPlayer):
     ) -> None:
         super().__init__(settings, program, self._run_with_seed, self._command_line, StatusLine())
         self.options, self.words, self.writer, self.unused = options, words, writer, unused
-        if len(request.seeds) == 1:
+        if len(request.seeds) == 1 and not request.scheduler:
             request = replace(request, limits=None)
         self._driver = create_driver(self, request, err=True)
         self._logged_seed = 0

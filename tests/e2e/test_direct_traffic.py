@@ -47,6 +47,7 @@ signal.signal(signal.SIGTERM, lambda *_: left.append("nothing"))
 with socket.create_connection(("dt-to", 80)) as connection:
     while not left:
         connection.sendall(PATTERN)
+        time.sleep(0.002)  # at full speed, the transfer would take both cores
 """
 RECEIVE_DATAGRAMS = """
 import socket
@@ -63,7 +64,7 @@ with socket.socket(type=socket.SOCK_DGRAM) as sender:
     while sender.send(bytes(1000)):
         time.sleep(0.0002)
 """
-TRANSFER_FRAMES = 5000
+TRANSFER_FRAMES = 400
 """The transfer sends so many within a second or two. A few frames may be counted as direct by mistake."""
 
 

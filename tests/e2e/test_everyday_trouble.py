@@ -21,7 +21,7 @@ def test_a_full_disk_is_one_line_and_leaves_nothing(
     script = f"{mount}; shoal {words}; ls $SHOAL_HOME"
     with terminal(tmp_path) as type_in:
         *before, error, left = type_in(f"unshare --map-root-user --mount sh -c '{script}'").splitlines()
-    assert before in ([], ["Full: on a new cluster of 1 hosts"])
+    assert before in ([], ["Full: on a new cluster of 1 host"])
     assert (error.startswith("shoal: the disk of /"), left) == (True, "fill"), error
 
 

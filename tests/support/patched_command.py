@@ -66,7 +66,8 @@ def _patched_command(request: pytest.FixtureRequest) -> Iterator[None]:
     if not (ignores_load or experiments):
         yield
         return
-    script = request.getfixturevalue("tmp_path_factory").mktemp("command") / "shoal"
+    folders = request.getfixturevalue("tmp_path_factory")
+    script, command = (folders.mktemp(name) / "shoal" for name in ("script", "command"))
     script.write_text(
         SCRIPT.format(
             python=sys.executable,
@@ -76,10 +77,11 @@ def _patched_command(request: pytest.FixtureRequest) -> Iterator[None]:
         )
     )
     script.chmod(0o755)
+    warm_command.write_client(command, str(Path(warm_command.warm_shoal()).with_name("socket")), script)
     with (
         pytest.MonkeyPatch.context() as variables,
         _counting_all_findings() if ignores_load else nullcontext(),
     ):
-        variables.setenv(warm_command.VARIABLE, str(script))
-        variables.setenv("PATH", str(script.parent), prepend=os.pathsep)
+        variables.setenv(warm_command.VARIABLE, str(command))
+        variables.setenv("PATH", str(command.parent), prepend=os.pathsep)
         yield

@@ -25,6 +25,7 @@ lazy from shoal.docker.compose.program.reading import read_model
 lazy from shoal.docker.compose.scenario_project import ComposeReader
 lazy from shoal.engines.live.play import play
 lazy from shoal.engines.python_warning import warn_in_command
+lazy from shoal.judge.values import counted
 lazy from shoal.scenario.files.compose_files import is_compose_project
 lazy from shoal.scenario.files.load import ScenarioError, load
 lazy from shoal.scenario.results.result import Result
@@ -89,7 +90,7 @@ def command(
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         warn_in_command(scenario, file, name)
         if not writer.as_json:
-            where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} hosts"
+            where = f"cluster {name}" if name else f"a new cluster of {counted(scenario.nodes, 'host')}"
             click.echo(f"{scenario.title}: on {where}", err=True)
         runner = LivePlayer(
             file=file,

@@ -4,6 +4,7 @@ import math
 import platform
 import time
 from collections.abc import Callable
+from http import HTTPStatus
 
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.packet_trace import trace
@@ -64,7 +65,7 @@ def show_real_programs(tour: Tour) -> None:
     try:
         _, text = tour.engine_client("node-1").run_container("python", ["python", "--version"])
     except EngineApiError as error:
-        if error.is_late:
+        if error.is_late or error.status == HTTPStatus.GATEWAY_TIMEOUT:
             raise
         tour.print_message(f"This machine cannot run them: {error}. Instead, containers run stub programs.")
         return

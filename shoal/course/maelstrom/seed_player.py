@@ -47,6 +47,9 @@ class MaelstromPlayer(SeedPlayer[Result, Transcript, ShrinkResult]):
         seeds = range(worst.result.seed, worst.result.seed + self.shrinking_seeds)
         return shrink(self.settings, self.as_shown(worst, None).played, self._play, seeds, self._status)
 
+    def knows_unfinished_run(self) -> bool:
+        return False
+
     def unfinished_run(self, seed: int) -> MaelstromPlayedRun:
         title, clock = self.settings.workload, REAL if self.is_real_time else VIRTUAL
         return PlayedRun(

@@ -80,6 +80,10 @@ class SeedPlayer[RunT: SeededRun, Record = None, Smaller = None](ABC):
         """Look for a smaller case that ends like a run that has not passed."""
         return None
 
+    def knows_unfinished_run(self) -> bool:
+        """Return whether the seed that an interrupt has cut short has left anything to report."""
+        return True
+
     @abstractmethod
     def unfinished_run(self, seed: int) -> PlayedRun[RunT, Record]:
         """Return what is known of the seed that an interrupt has cut short."""
@@ -124,8 +128,10 @@ class SearchDriver[RunT: SeededRun, Record = None, Smaller = None]:
         """Return the worst run so far. A seed that was cut short counts, and an interrupt never passes."""
         worst = self.worst
         if worst is None:
-            if unplayed := self.request.seeds[self._runs.counts.total() :]:
-                self._runs.count_run(self._player.unfinished_run(unplayed[0]))
+            played = self._runs.counts.total()
+            # An empty result must not replace a finished run, with its logs and its recording.
+            if played < len(self.request.seeds) and (not played or self._player.knows_unfinished_run()):
+                self._runs.count_run(self._player.unfinished_run(self.request.seeds[played]))
             worst = self.worst = self._runs.worst_run
         return replace(worst, result=worst.result.as_interrupted()) if is_interrupted else worst
 

@@ -26,9 +26,9 @@ class ProgressLines:
 
     def on_planned(self, count: int, with_selection: int, expected_s: float) -> None:
         time = f"{round(expected_s / 60)} min" if expected_s >= 90 else format_duration(expected_s)
-        selected = f"; {with_selection} of them with only the tests that cause their call" * bool(
-            with_selection
-        )
+        selected = ""
+        if with_selection:
+            selected = f"; {with_selection} of them with only the tests that cause their call"
         self.show_progress(f"Making {counted(count, 'experiment')}, in about {time} on one copy{selected}")
 
     def on_experiment_started(self, name: str) -> None:

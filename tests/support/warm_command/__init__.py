@@ -31,6 +31,15 @@ def with_warm_shoal(environment: Mapping[str, str]) -> dict[str, str]:
     return {**environment, "PATH": f"{Path(warm_shoal()).parent}:{environment['PATH']}"}
 
 
+def write_client(file: Path, address: str, script: Path) -> None:
+    """Write a command that has the server at an address run a Python script."""
+    client = shlex.join([sys.executable, "-IS", str(HERE / "client.py"), address, str(script)])
+    # Shoal's advice depends on whether PATH leads to the script that runs.
+    own_folder = "" if script == SCRIPT else f"PATH={shlex.quote(str(script.parent))}:$PATH "
+    file.write_text(f'#!/bin/sh\n{own_folder}exec {client} "$@"\n')
+    file.chmod(0o755)
+
+
 @contextlib.contextmanager
 def serve_warm_command() -> Iterator[None]:
     """Run the server for this process and its children."""
@@ -38,9 +47,7 @@ def serve_warm_command() -> Iterator[None]:
         folder = Path(name)
         listener.bind(address := str(folder / "socket"))
         listener.listen()
-        client = shlex.join([sys.executable, "-IS", str(HERE / "client.py"), address, str(SCRIPT)])
-        (folder / "shoal").write_text(f'#!/bin/sh\nexec {client} "$@"\n')
-        (folder / "shoal").chmod(0o700)
+        write_client(folder / "shoal", address, SCRIPT)
         command = [sys.executable, str(HERE / "server.py"), str(listener.fileno())]
         with subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()]) as server:
             listener.close()

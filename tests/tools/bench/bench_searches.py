@@ -28,8 +28,7 @@ POLL_S = 0.5
 PREPARE = """
 import sys
 from pathlib import Path
-from shoal.engines.choice import load_scenario_and_choose_engine
-from shoal.engines.guest.experiment import Experiment
+from moved import Experiment, load_scenario_and_choose_engine
 Experiment(load_scenario_and_choose_engine(Path(sys.argv[1]))[0]).close()
 """
 """Packs the archives of a scenario, which only the first round would otherwise pay for."""
@@ -83,7 +82,7 @@ def known_bug(name: str, symptom: str) -> Iterator[Ways]:
         version.build_guest_kernel()
     with project(name) as file:
         for version in CHECKOUT, RELEASE:
-            version.run("python", "-c", PREPARE, file)
+            version.run_code(PREPARE, file)
         yield both(measure)
 
 

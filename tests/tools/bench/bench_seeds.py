@@ -11,7 +11,7 @@ from tests.tools.bench.versions import RELEASE, both
 
 EXAMPLES = RELEASE.root / "examples"
 MAELSTROM = (
-    *("maelstrom", "test", "--bin", RELEASE.root / "tests/shoal/course/maelstrom/programs/gossip.py"),
+    *("maelstrom", "test", "--bin", RELEASE.root / "tests/shoal/maelstrom/programs/gossip.py"),
     *("-w", "broadcast", "--node-count", "5", "--topology", "line", "--time-limit", "26", "--rate", "15"),
     *("--nemesis", "partition", "--nemesis-interval", "2", "--seeds", "4"),
 )

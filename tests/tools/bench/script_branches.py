@@ -8,8 +8,8 @@ from pathlib import Path
 from statistics import mean
 
 import cpu
+from moved import Experiment
 
-from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 BRANCHES, SEEDS_OF_ROOT = 4, 20

@@ -11,8 +11,8 @@ from contextlib import closing
 from pathlib import Path
 
 import cpu
+from moved import Experiment
 
-from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 POINT = re.compile(r"just (before|after) (\w+) \d+ of (\S+)")

@@ -7,8 +7,8 @@ from contextlib import closing
 from pathlib import Path
 
 import cpu
+from moved import Experiment
 
-from shoal.engines.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 SHORT_S, MORE_S, KILLS = 6, 120, 10

@@ -5,8 +5,7 @@ import json
 import time
 from typing import Any
 
-from shoal.engines.simulator import loop
-from shoal.engines.simulator.world import World
+from moved import World, loop
 
 NODES, TASKS, AT_A_TIME, UPDATE_S = 50, 1000, 20, 60
 

@@ -54,10 +54,14 @@ class Version:
         """Run a script of this folder, and return the figures that it prints."""
         return json.loads(self.run("python", HERE / name, *words))
 
+    def run_code(self, code: str, *words: str | Path) -> None:
+        """Run Python code that may import moved.py."""
+        self.run("python", "-c", f"import sys; sys.path.append({str(HERE)!r})\n{code}", *words)
+
     def build_guest_kernel(self) -> None:
         """Build the guest kernel unless it is cached, so that no measurement pays for the build."""
         call = "build.find_or_build_kernel(build.Progress(), downloads=True)"
-        self.run("python", "-c", f"from shoal.engines.guest.kernel import build; {call}")
+        self.run_code(f"from moved import build; {call}")
 
     def compile(self) -> None:
         """Cache the bytecode, so that no round pays for it."""

@@ -53,6 +53,7 @@ def test_workers_find_what_this_machine_finds(folder, tmp_path, jails):
         ("--on tls://127.0.0.1:1", "add --seeds"),
         ("--seeds 2 --insecure", "add --on"),
         ("--seeds 2 --on tcp://127.0.0.1:1", "needs --insecure"),
+        ("--seeds 1 --on tcp://127.0.0.1:1", "needs --insecure"),
         ("--seeds 2 --on tls://127.0.0.1:1 --clock real", "this test needs real time"),
     ],
 )

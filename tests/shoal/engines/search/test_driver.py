@@ -64,3 +64,13 @@ def test_the_seed_that_was_cut_short_counts_as_undecided(letters, seed):
     result = driver.run_to_report(is_interrupted=True).result
     assert result.seed == seed
     assert "the run was interrupted" in result.undecided
+
+
+@pytest.mark.parametrize(("letters", "record"), [("!p", None), ("pp!p", "record 1")])
+def test_a_seed_that_has_left_nothing_replaces_no_finished_run(letters, record):
+    driver = driver_for(player := Player(letters))
+    player.knows_unfinished_run = lambda: False
+    with pytest.raises(KeyboardInterrupt):
+        driver.run()
+    reported = driver.run_to_report(is_interrupted=True)
+    assert (reported.record, reported.verdict.word) == (record, "undecided")
