@@ -159,7 +159,7 @@ def test_neighbour_discovery_is_shown_as_arp_is(swarm: Cluster) -> None:
 
 @pytest.mark.parametrize("count", [len(ROUTES), 200])
 def test_each_path_is_the_known_one_and_has_no_foreign_packet(swarm: Cluster, count: int) -> None:
-    service = sender_in(swarm, "c-app", "node-1").engine.request_json("GET", "/services/shop")
+    service = RawEngineClient(swarm.nodes[0].config.socket_path).request_json("GET", "/services/shop")
     (shop,) = re.findall(r"10\.30\.0\.\d+", str(service["Endpoint"]))
     for done in range(0, count, len(ROUTES)):
         routes = random.Random(done).sample(ROUTES, len(ROUTES))
