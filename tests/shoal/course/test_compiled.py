@@ -13,7 +13,7 @@ from shoal.course.maelstrom.programs.compiled.builder import BuildError, Compile
 from shoal.course.maelstrom.programs.launcher import StartError
 from shoal.course.submissions import add_starter_library
 from shoal.course.workplace import StudentLabFolder
-from tests.shoal.course.cases import by_suite
+from tests.support.choice import by_suite
 from tests.support.compilers import compiler_for
 
 pytestmark = pytest.mark.timeout(400)  # Go's first build takes a minute

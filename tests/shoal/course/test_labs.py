@@ -11,7 +11,7 @@ from shoal.course.loading.load import LABS, ORDER, LabFile, built_in_labs, find,
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files, untested_checks, verify, wrong_answers
-from tests.shoal.course.cases import by_suite
+from tests.support.choice import by_suite
 from tests.support.terminal import terminal
 from tests.verdicts.ways import crash
 

@@ -10,8 +10,8 @@ from shoal.course.loading.load import find, load
 from shoal.course.students import SCRIPT, derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import SOLUTION, solution_files, untested_checks, verify
-from tests.shoal.course.cases import by_suite
 from tests.shoal.course.test_labs import BLOCK
+from tests.support.choice import by_suite
 from tests.support.terminal import terminal
 
 NAMES = ("19-routing", "20-ipv6")

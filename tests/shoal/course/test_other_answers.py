@@ -5,7 +5,7 @@ import pytest
 from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import find, load
 from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files
-from tests.shoal.course.cases import by_suite
+from tests.support.choice import by_suite
 
 CHANGES = {
     "1: a loop, and a disconnect": [

@@ -12,8 +12,7 @@ from shoal.course.grading import GradingJob, grade
 from shoal.course.loading.load import LABS, built_in_labs, find, load
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files, wrong_answers
-from tests.shoal.course.cases import by_suite
-from tests.support.choice import one_in
+from tests.support.choice import by_suite, one_in
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ from shoal.course.teacher import formats, pages
 from shoal.course.teacher.verify import solution_files
 from shoal.docker.compose.program import compose_binary
 from shoal.node.errors import Unavailable
-from tests.shoal.course.cases import by_suite
+from tests.support.choice import by_suite
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("docker_cli")]
 CLUSTER_LABS = [folder.name for folder in built_in_labs() if (folder / "solution/answer.sh").exists()]

@@ -10,9 +10,9 @@ from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile, find
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import solution_files
-from tests.shoal.course.cases import by_suite
 from tests.shoal.course.commit_mistakes import MISTAKES, RIGHT, with_mistake
 from tests.shoal.course.test_fair_grades import mark_in
+from tests.support.choice import by_suite
 
 LAB = """
 title: Own
