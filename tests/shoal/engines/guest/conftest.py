@@ -7,15 +7,18 @@ from pathlib import Path
 
 import pytest
 
+from shoal.node.builtin_images.layers import build_folder_once
 from tests.node.images.terminal import Terminal
 from tests.shoal.engines.guest.compiling import compile_programs
+from tests.support.collection import is_worker
 
 
 @pytest.fixture(scope="session")
-def compiled(tmp_path_factory):
-    folder = tmp_path_factory.mktemp("compiled")
-    compile_programs(folder)
-    return folder
+def compiled(tmp_path_factory, pytestconfig):
+    """The programs, compiled once for all processes of this run."""
+    own = tmp_path_factory.getbasetemp()
+    shared = own.parent if is_worker(pytestconfig) else own
+    return build_folder_once(shared / "guest-programs", compile_programs)
 
 
 class User(Terminal):
