@@ -40,8 +40,7 @@ def test_lab_10_gets_full_points_on_virtual_time(language: str, tmp_path: Path) 
     assert (found.points, notes) == (found.points_max, []), found
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("language", COMPILED)
+@pytest.mark.parametrize("language", by_suite(COMPILED, long=["rust"]))
 def test_an_untouched_starter_builds_and_is_told_what_it_lacks(language: str, tmp_path: Path) -> None:
     with compiler_for(NAMES[language]):
         assert "the program has no function for topology" in graded(tmp_path, language).marks[0].seen

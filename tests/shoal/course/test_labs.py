@@ -35,7 +35,7 @@ def test_the_course_has_whole_labs_in_a_good_order() -> None:
 @pytest.mark.parametrize("seed", by_suite(SEEDS[:2], ordinary=[0], long=[]))
 @pytest.mark.parametrize(
     "name",
-    by_suite(NAMES[:8], ordinary=["01-pieces"], long=["03-ports", "05-overlay", "06-services", "08-broken"]),
+    by_suite(NAMES[:8], ordinary=["01-pieces"], long=["06-services", "08-broken"]),
 )
 def test_each_answer_gets_its_grade(name: str, seed: int, docker_cli: str) -> None:
     assert verify(find(name), seed) == []
@@ -47,9 +47,7 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize(
-    "name", by_suite(NAMES[8:18], long=["10-broadcast", "13-log", "15-rpc", "18-commit"])
-)
+@pytest.mark.parametrize("name", by_suite(NAMES[8:18], long=["15-rpc"]))
 def test_each_program_gets_its_grade(name: str) -> None:
     """Only the first lab has its mistakes graded whole. test_programs.py plays those of the others."""
     assert verify(find(name), 0, only_solution=name != NAMES[8]) == []
@@ -59,7 +57,7 @@ def test_each_program_gets_its_grade(name: str) -> None:
     ("name", "option"),
     by_suite(
         [*((name, "") for name in NAMES[:8]), ("05-overlay", "--live")],
-        long=[("01-pieces", ""), ("06-services", ""), ("05-overlay", "--live")],
+        long=[("01-pieces", ""), ("05-overlay", "--live")],
     ),
 )
 def test_a_student_types_the_text_and_then_the_solution(

@@ -48,7 +48,7 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
 
 @pytest.mark.parametrize(
     ("name", "option"),
-    by_suite(product(NAMES, ["", "--live"]), long=[("19-routing", "--live"), ("20-ipv6", "")]),
+    by_suite(product(NAMES, ["", "--live"]), long=[("20-ipv6", "")]),
 )
 def test_a_student_types_the_text_and_solves_the_lab(
     name: str, option: str, tmp_path: Path, docker_cli: str, tshark: str

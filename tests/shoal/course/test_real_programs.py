@@ -121,7 +121,7 @@ def test_each_solution_has_all_points_with_real_programs(lab: str, guest_kernel:
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", by_suite(ANSWERS, long=["compose with a build", "other images and tools"]))
+@pytest.mark.parametrize("name", by_suite(ANSWERS, long=["compose with a build"]))
 def test_an_unusual_right_answer_has_all_points(name: str, guest_kernel: None) -> None:
     found = grade(job(*ANSWERS[name]), print)
     assert found.passed, formats.as_json(found)
@@ -131,7 +131,11 @@ def test_an_unusual_right_answer_has_all_points(name: str, guest_kernel: None) -
 @pytest.mark.long
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("extra", "word"), [(f"{NO_STUB}; dokcer ps", "failed"), ("docker run httpd", "undecided")]
+    ("extra", "word"),
+    [
+        (f"{NO_STUB}; dokcer ps", "failed"),
+        pytest.param("docker run httpd", "undecided", marks=pytest.mark.release),
+    ],
 )
 def test_only_a_gap_of_the_real_run_leaves_a_failure_open(extra: str, word: str, guest_kernel: None) -> None:
     found = grade(job("1", {"answer.sh": f"docker run -d --name <<alone>> alpine sleep 1d; {extra}"}))

@@ -148,6 +148,7 @@ def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) 
     assert json.loads((tmp_path / "grades/forged/results.json").read_text())["score"] == 0
 
 
+@pytest.mark.release
 def test_an_image_that_the_tests_build_again_has_only_her_own_files(tmp_path: Path) -> None:
     lab = "title: Files\nsubmission: {tag: app}\ntests: {command: bash check.sh .key, points: 1}"
     script = b"docker build -q -t app . && cat $1 >&2 && echo 2 | docker run -i --rm app"

@@ -52,6 +52,7 @@ def test_a_digest_and_a_build_give_the_same_images_each_time(sh, docker_cli):
     assert sh.sim(f"project/it.yaml --replay {first['id']}")["guest"]["has_repeated"], "without the registry"
 
 
+@pytest.mark.release
 def test_a_private_image_is_pulled_with_the_login(sh, docker_cli):
     with real_registry(sh.folder / "registry", has_password=True) as address:
         name = publish(image([busybox()]), f"{address}/private:1", f"--dest-creds={USER}:{PASSWORD}")

@@ -75,6 +75,7 @@ def test_what_the_guest_lacks_leaves_a_run_undecided(sh, service, command, lacki
     assert f"the guest kernel lacks {lacking}" in sh.sim("it.yaml", 3)["undecided"][0]
 
 
+@pytest.mark.release
 def test_a_container_changes_its_host_with_iptables_and_macvlan(sh):
     write_project(
         sh.folder,
@@ -94,6 +95,7 @@ def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, m
     assert "the guest has no internet, and a container has asked for example.com" in result.undecided[0]
 
 
+@pytest.mark.release
 def test_a_project_keeps_its_names_and_shares_its_volumes_on_three_hosts(sh):
     assert "is shared storage" in str(sh.sim(write_spread_project(sh.folder))["notes"])
 

@@ -91,6 +91,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     assert reason.endswith("What has changed: the scenario; the file app/new (new)")
 
 
+@pytest.mark.release
 def test_seeds_find_a_race(sh):
     (sh.folder / "it.yaml").write_text(RACE)
     result = sh.sim("it.yaml --seeds 30", 1)
@@ -110,6 +111,7 @@ def test_a_race_is_shrunk_and_replays(sh):
         assert sh.sim(again, 1)["undecided"] == []
 
 
+@pytest.mark.release
 def test_the_repaired_program_passes_the_shrunk_scenario(sh):
     (sh.folder / "it.yaml").write_text(repairs.FORGETS)
     assert "has 4 of 6 steps" in sh("fails shoal sim it.yaml --guest --shrink")

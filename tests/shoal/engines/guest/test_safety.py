@@ -44,7 +44,7 @@ def test_a_run_that_reaches_a_limit_is_undecided(sh):
     ("number", "machine"),
     [
         (signal.SIGINT, ""),
-        (signal.SIGKILL, ""),
+        pytest.param(signal.SIGKILL, "", marks=pytest.mark.release),
         pytest.param(signal.SIGKILL, "ubuntu-24.04", marks=pytest.mark.release),
     ],
 )

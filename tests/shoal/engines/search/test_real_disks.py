@@ -8,7 +8,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.usefixtur
 TRAFFIC = [SET | {"every": "100ms"}]
 
 
-@pytest.fixture(params=["live", "guest"])
+@pytest.fixture(params=["live", pytest.param("guest", marks=pytest.mark.release)])
 def command(request):
     if request.param == "live":
         request.getfixturevalue("fuse")

@@ -82,7 +82,7 @@ def test_the_summary_names_the_failed_and_the_undecided_seeds():
 
 @pytest.mark.slow
 @pytest.mark.long
-@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("ending", [pytest.param(signal.SIGINT, marks=pytest.mark.release), signal.SIGTERM])
 def test_a_signal_between_two_live_seeds_ends_the_search(ending, tmp_path, monkeypatch):
     delete = lifecycle.delete_cluster_directory
 

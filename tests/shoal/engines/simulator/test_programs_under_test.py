@@ -6,13 +6,14 @@ import sys
 
 import pytest
 
+from tests.support.choice import by_suite, for_releases
 from tests.tools.programs_under_test.libraries import LIBRARIES
 from tests.tools.programs_under_test.planted import BUGS, SEEDS_MAX
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", [1, 2, 7])
+@pytest.mark.parametrize("seed", [1, *for_releases([2, 7])])
 @pytest.mark.parametrize("name", LIBRARIES)
 @pytest.mark.long
 def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -> None:
@@ -24,7 +25,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", BUGS)
+@pytest.mark.parametrize("name", by_suite(BUGS, long=["acknowledged-early", "not-synced"]))
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:
     bug = BUGS[name]
     seed = bug.find()
