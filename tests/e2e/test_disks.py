@@ -20,6 +20,7 @@ from shoal.engines.live.play import play
 from shoal.node.keeper.disk import status
 from shoal.scenario.files.load import load
 from tests.support import full_disk
+from tests.support.choice import by_suite
 from tests.support.connected import connected_to
 from tests.support.idle_faults import allowing_idle_faults
 
@@ -75,6 +76,12 @@ def swarm(host: Path, request) -> Iterator[shoal.Swarm]:
         yield running
 
 
+connected_for_releases = pytest.mark.parametrize(
+    "swarm", by_suite(["local", "connected"], long=["local"]), indirect=True
+)
+"""For what the host alone decides. The other tests send the same steps through `shoal connect`."""
+
+
 def python(swarm: shoal.Swarm, name: str, program: str) -> str:
     return swarm.do("exec", container=name, command=["python", "-c", HEAD + program]).strip()
 
@@ -102,6 +109,7 @@ def test_a_power_failure_loses_only_what_was_not_synced(swarm: shoal.Swarm) -> N
 
 
 @pytest.mark.parametrize("call", ["os.sync()", "assert libc.syncfs(file) == 0"])
+@connected_for_releases
 def test_a_sync_of_everything_keeps_also_mapped_pages(swarm: shoal.Swarm, call: str) -> None:
     once = "if os.path.exists('a'): time.sleep(1000)\n"
     program = HEAD + once + SYNCED_AT_ONCE.format(call=call)
@@ -199,6 +207,7 @@ def test_a_disk_is_slow_full_or_failing(swarm: shoal.Swarm) -> None:
     assert [fault.hits for fault in swarm.faults] == [1, 3, 1]
 
 
+@connected_for_releases
 def test_a_full_disk_refuses_only_new_blocks(swarm: shoal.Swarm) -> None:
     swarm.run("db", image="python", data="/data")
     python(swarm, "db", full_disk.BEFORE)
@@ -220,6 +229,7 @@ for name, write in (("{0}-aio", submitted), ("{0}", lambda file: os.write(file, 
 """
 
 
+@connected_for_releases
 def test_a_direct_write_is_kept_only_when_its_sync_returns(swarm: shoal.Swarm, host: Path) -> None:
     swarm.run("db", image="python", data="/data")
     python(swarm, "db", DIRECT_WRITES.format("fast"))
@@ -234,6 +244,7 @@ def test_a_direct_write_is_kept_only_when_its_sync_returns(swarm: shoal.Swarm, h
     assert whole_files(swarm, "db") == {"fast", "fast-aio"}
 
 
+@connected_for_releases
 def test_a_data_folder_behaves_as_a_file_system(swarm: shoal.Swarm, host: Path, further_ids: None) -> None:
     swarm.run("db", image="python", data="/data")
     (victim := host / "victim").write_text("outside")

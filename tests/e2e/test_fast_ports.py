@@ -19,6 +19,7 @@ from scapy.utils import PcapNgReader
 from shoal.node.edge.fast_path.ports import RECENT_S
 from tests.e2e.port_cluster import KINDS, port_cluster
 from tests.e2e.test_trace import shoal
+from tests.support.choice import by_suite
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
 
@@ -80,8 +81,7 @@ def test_connections_that_the_kernel_has_opened_keep_their_server_through_a_faul
         assert [ask(connection) for connection in connections] == servers
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", by_suite(KINDS, long=["service"]))
 def test_a_transfer_arrives_whole_through_many_changes_of_path(up, kind):
     wait_until_kernel_opens(up, kind)
     block, is_over, sent = random.Random(1).randbytes(65_521), threading.Event(), []

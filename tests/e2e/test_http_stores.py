@@ -28,11 +28,23 @@ def shoal_command(folder, *words):
 @pytest.mark.parametrize(
     ("engine", "behaviour", "model", "finding"),
     [
-        ("play", "redirects", "register", ""),
+        pytest.param("play", "redirects", "register", "", marks=pytest.mark.release),
         ("play", "reads-backups", "register", r"n\d answered .* had been (confirmed|read) .* n\d"),
-        ("play", "ignores-tokens", "causal", r"client \d+ wrote \d+ to key \d+ at n\d"),
+        pytest.param(
+            "play",
+            "ignores-tokens",
+            "causal",
+            r"client \d+ wrote \d+ to key \d+ at n\d",
+            marks=pytest.mark.release,
+        ),
         ("sim", "right", "causal", ""),
-        ("play", "forgets-reads", "causal", r"client \d+ read \d+ from key \d+ at n\d"),
+        pytest.param(
+            "play",
+            "forgets-reads",
+            "causal",
+            r"client \d+ read \d+ from key \d+ at n\d",
+            marks=pytest.mark.release,
+        ),
         pytest.param("play", "keeps-its-own", "causal", r"replicas differ: n\d", marks=pytest.mark.alone),
     ],
 )

@@ -7,12 +7,15 @@ import pytest
 
 from shoal.scenario.incidents.incident import IncidentExplanation, WalkthroughCommand, incident, names
 from tests.e2e.in_order import check_order
+from tests.support.choice import by_suite
 from tests.support.waiting import TIMEOUT_S
 from tests.support.warm_command import with_warm_shoal
 
 FIRST_BLOCK = 200
 """Of addresses; the pages have one each from here on. Clusters with a name have smaller ones."""
 PAGES = {name: incident(name).page for name in names()}
+IN_TEST_ALL = ("dead-backend", "manager-not-demoted", "stale-forwarding", "stale-udp-flow")
+"""tests/shoal/scenario/incidents makes and fixes every incident on virtual time."""
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "docker_cli")]
 
@@ -157,6 +160,6 @@ class Shell:
             self.type(WalkthroughCommand(run="shoal down"))
 
 
-@pytest.mark.parametrize("name", PAGES)
+@pytest.mark.parametrize("name", by_suite(PAGES, long=IN_TEST_ALL))
 def test_an_incident_can_be_made_diagnosed_and_fixed(name: str) -> None:
     check_order(Shell(name).walk(PAGES[name]), SEEN[name])

@@ -1,7 +1,8 @@
 """Every example on a real cluster, as the command plays it: the story is the same.
 
 Their verdicts on virtual time are in tests/shoal/scenario/test_examples.py and
-tests/shoal/scenario/incidents.
+tests/shoal/scenario/incidents. test_play.py and tests/contract try the steps and faults on live
+clusters, so most examples are left to releases.
 """
 
 import json
@@ -24,6 +25,7 @@ NOT_HERE = {
     "sites": "test_links.py",
 }
 """Folders of examples, and the tests that play them."""
+IN_TEST_ALL = ("partition", "lossy-link")
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home")]
 
@@ -32,7 +34,8 @@ def commands() -> Iterator[object]:
     for file in sorted(EXAMPLES.glob("**/*.yaml")):
         is_here = file.relative_to(EXAMPLES).parts[0] not in NOT_HERE
         if is_here and not load(file).chaos:  # by chance, one of these can fail: finding that is its purpose
-            yield pytest.param(("play", str(file)), id=file.stem)
+            marks = () if file.stem in IN_TEST_ALL else pytest.mark.release
+            yield pytest.param(("play", str(file)), id=file.stem, marks=marks)
     # This tests the command. test_incident_pages.py makes and fixes each incident on a real cluster.
     yield pytest.param(("incident", "run", names()[0], "--live"), id="incident")
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.node.images.making import busybox
+from tests.support.choice import by_suite
 from tests.support.session import need_command
 from tests.support.terminal import terminal
 
@@ -116,8 +117,7 @@ def test_the_option_leaves_the_engine_alone(user, play):
     )
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("name", ["mine:1", "nginx"])
+@pytest.mark.parametrize("name", by_suite(["mine:1", "nginx"], long=["nginx"]))
 def test_try_takes_an_image(user, place, name):
     user(f"docker tag mine:1 {name}")
     (place / "compose.yaml").write_text(json.dumps({"services": {"app": {"image": name, **SLEEP}}}))

@@ -53,6 +53,7 @@ def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_p
         laptop(f"for n in 1 2 3; do on node-$n compose {files} down -v -t 0; done", project)
 
 
+@pytest.mark.release
 def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     said = laptop(f"shoal play {PROJECT}/lost-host.yaml --name default --report report.html")
     assert re.search("client -> proxy.* got HTTP 503", said)
