@@ -23,7 +23,7 @@ def test_the_stress_test_finds_a_planted_bug() -> None:
         assert any("leaks: " in found for found in simulated(1, 4, StressPlan(6.0, users=3)).found)
 
 
-@pytest.mark.long
+@pytest.mark.release
 async def test_a_live_cluster_survives_the_stress_test(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

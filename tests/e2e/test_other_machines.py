@@ -67,6 +67,9 @@ def test_a_simulation_finds_the_planted_bug(machine: str) -> None:
     assert "leader of term 1" in done.stdout
 
 
+@pytest.mark.parametrize(
+    "machine", ["ubuntu-24.04", pytest.param("container", marks=pytest.mark.release)], indirect=True
+)
 def test_submissions_are_graded_in_jails(machine: str, tmp_path: Path) -> None:
     peek = {"main.py": f"open({__file__!r})".encode()}
     hand_in(tmp_path, {"ada": answer("9", "ada"), "eve": answer("9", "eve") | peek})

@@ -147,6 +147,15 @@ SEEN = {
     ),
 }
 """Output that each page, or section of a page, must print in this order."""
+FOR_RELEASES = (
+    "docs/reference/cluster/sites.md",
+    f"{TEACHING}#submissions {TEACHING}#gradescope {TEACHING}#write-a-lab",
+    "docs/guides/take-or-teach-a-course.md",
+    f"{SERVICES}#run-a-service",
+    f"{SERVICES}#stacks",
+)
+"""test_sites.py, test_service_checklist.py and tests/shoal/course test what these pages use."""
+MARKS = dict.fromkeys(FIRST_STEPS, pytest.mark.alone) | dict.fromkeys(FOR_RELEASES, pytest.mark.release)
 
 
 def typed(page: str) -> str:
@@ -218,9 +227,7 @@ def pasted(page: str, home: Path, environment: dict[str, str]) -> str:
 
 
 @pytest.mark.timeout(PAGE_S + 100)
-@pytest.mark.parametrize(
-    "page", [pytest.param(page, marks=pytest.mark.alone if page in FIRST_STEPS else ()) for page in SEEN]
-)
+@pytest.mark.parametrize("page", [pytest.param(page, marks=MARKS.get(page, ())) for page in SEEN])
 def test_it_works_as_it_says(page: str, request: pytest.FixtureRequest) -> None:
     # Pages have no network to get programs from.
     if page != TOUR and (missing := prepare_builtin_images(IMAGES_CACHE)):

@@ -40,8 +40,15 @@ def play_redis(play, sync, volumes, engine="play", **scenario):
     )
 
 
-@pytest.mark.parametrize("engine", ["play", "sim"])
-@pytest.mark.parametrize(("sync", "verdict"), [("no", "failed"), ("always", "passed")])
+@pytest.mark.parametrize(
+    ("sync", "verdict", "engine"),
+    [
+        ("no", "failed", "play"),
+        ("no", "failed", "sim"),
+        ("always", "passed", "play"),
+        pytest.param("always", "passed", "sim", marks=pytest.mark.release),
+    ],
+)
 def test_a_volume_loses_unsynced_data_without_the_key_data(play, sync, verdict, engine, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
@@ -49,7 +56,9 @@ def test_a_volume_loses_unsynced_data_without_the_key_data(play, sync, verdict, 
     assert result["verdict"] == verdict, result["failures"]
 
 
-@pytest.mark.parametrize("volumes", [[], ["./mine:/srv"]], ids=["own layer", "bind mount"])
+@pytest.mark.parametrize(
+    "volumes", [pytest.param([], marks=pytest.mark.release), ["./mine:/srv"]], ids=["own layer", "bind mount"]
+)
 def test_a_workload_whose_files_are_out_of_reach_is_undecided(play, volumes, tmp_path):
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine").chmod(0o777)
@@ -61,7 +70,11 @@ def test_a_workload_whose_files_are_out_of_reach_is_undecided(play, volumes, tmp
 
 @pytest.mark.parametrize(
     ("file", "data", "verdict"),
-    [("/tmp/n", {}, "undecided"), ("/tmp/n", {"db": []}, "passed"), ("/var/log/n", {}, "undecided")],
+    [
+        ("/tmp/n", {}, "undecided"),
+        ("/tmp/n", {"db": []}, "passed"),
+        pytest.param("/var/log/n", {}, "undecided", marks=pytest.mark.release),
+    ],
 )
 def test_a_command_that_reads_a_file_back_is_a_check_of_durability(play, file, data, verdict):
     server = {"image": "python:built-in", "command": "sleep infinity", "restart": "always", "init": True}

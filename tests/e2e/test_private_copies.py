@@ -252,7 +252,7 @@ with shoal.live() as swarm:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("reads_changed_file", [False, True])
+@pytest.mark.parametrize("reads_changed_file", [pytest.param(False, marks=pytest.mark.release), True])
 def test_no_request_or_reply_overtakes_a_file(sh, reads_changed_file):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]

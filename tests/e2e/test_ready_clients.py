@@ -19,8 +19,8 @@ from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
-LIGHT = ("etcd", "postgres", "redis")
-"""The clusters of `make test-all`. In test_ready_servers.py, each client meets a single real server."""
+LONG = "postgres"
+"""The cluster of `make test-all`. In test_ready_servers.py, each client meets a single real server."""
 
 
 def passing_result(folder, scenario, variables, command=("play",)):
@@ -37,7 +37,7 @@ def passing_result(folder, scenario, variables, command=("play",)):
 @pytest.mark.parametrize(
     "system",
     [
-        pytest.param(name, marks=() if name in LIGHT else pytest.mark.release)
+        pytest.param(name, marks=() if name == LONG else pytest.mark.release)
         for name in SYSTEMS
         if name != HTTP and (name in BUILDS or not SYSTEMS[name].fork_of)
     ],

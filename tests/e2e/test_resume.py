@@ -80,10 +80,10 @@ ENDINGS = {
     [
         ("--simulated", "crash"),
         ("", "stop"),
-        ("--simulated", "stop"),
-        ("--seed 7", "crash"),
+        pytest.param("--simulated", "stop", marks=pytest.mark.release),
+        pytest.param("--seed 7", "crash", marks=pytest.mark.release),
         ("--etcd-members 3", "shutdown"),
-        ("--etcd-members 3 --insecure", "stop"),
+        pytest.param("--etcd-members 3 --insecure", "stop", marks=pytest.mark.release),
         ("--no-swarm", "crash"),
     ],
 )

@@ -1,6 +1,7 @@
 """The acceptance checklist of Docker's services, one test a line, through the real docker command.
 
 Line 20 is tests/e2e/test_docker_py.py, line 21 is tests/e2e/test_swarm_errors.py.
+tests/node/services plays the lines that are marked `release` on virtual time.
 """
 
 import re
@@ -146,6 +147,7 @@ def test_line_7_an_update_that_fails_pauses_or_rolls_back(docker: Docker) -> Non
         assert len(running(docker, "seven")) == 2
 
 
+@pytest.mark.release
 def test_line_8_a_slot_keeps_five_records(docker: Docker) -> None:
     words = ("--name", "eight", "--restart-delay", "0s", "alpine", "false")
     told(docker, "service", "create", "-d", *words)
@@ -175,6 +177,7 @@ def test_line_10_reservations_that_no_node_has(docker: Docker) -> None:
     told(docker, "service", "rm", "ten")
 
 
+@pytest.mark.release
 def test_line_11_tasks_leave_a_drained_node_and_do_not_return(docker: Docker) -> None:
     with service(docker, "eleven", "--replicas", "3", "--restart-delay", "1h", *SLEEP):
         told(docker, "node", "update", "--availability", "drain", "node-3")
@@ -197,6 +200,7 @@ def test_line_12_tasks_of_a_dead_node_run_elsewhere(docker: Docker) -> None:
         assert run_elsewhere(docker, "twelve")
 
 
+@pytest.mark.release
 def test_line_13_a_node_that_is_cut_off_keeps_its_tasks_until_it_is_back(docker: Docker) -> None:
     with service(docker, "thirteen", "--replicas", "3", *SLEEP):
         own = ("ps", "-q", "--filter", "name=thirteen")
@@ -303,6 +307,7 @@ def test_line_19_a_job_ends(docker: Docker) -> None:
     told(docker, "service", "rm", "nineteen")
 
 
+@pytest.mark.release
 def test_line_22_the_next_leader_finishes_an_update(docker: Docker) -> None:
     leader = ("node", "ls", "--filter", "role=manager", "--format", "{{.Hostname}} {{.ManagerStatus}}")
     (first,) = [line.split()[0] for line in told(docker, *leader) if "Leader" in line]

@@ -202,7 +202,7 @@ def test_a_stream_that_is_gone_has_lost_all_its_writes(shoal):
     assert workload["lost"] == workload["confirmed"] > 0
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_failed_set_up_ends_the_search_with_the_log_of_the_server(shoal):
     services = {"db": {"image": "redis", "command": ["sh", "-c", "sleep 1; redis-server --no-such-option"]}}
     setup = [{"containers": ["db"], "command": ["redis-cli", "ping"], "within": "3s"}]

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.choice import for_releases
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 from tests.support.warm_command import warm_shoal
@@ -155,7 +156,7 @@ def test_a_bad_row_is_found_and_played_again(user):
     ("take", "finish", "effect"),
     [
         pytest.param("lpop jobs", "rpush done job", "stays broken", marks=pytest.mark.ignores_load),
-        ("lindex jobs 0", "lmove jobs done left right", "unaffected"),
+        pytest.param("lindex jobs 0", "lmove jobs done left right", "unaffected", marks=pytest.mark.release),
     ],
 )
 def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
@@ -168,6 +169,7 @@ def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
     assert (rows["kill"]["effect"], rows["kill during a job"]["effect"]) == ("fails meanwhile", effect)
 
 
+@pytest.mark.release
 @pytest.mark.ignores_load
 @pytest.mark.experiments("web: kill", "web: new address")
 def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
@@ -183,7 +185,9 @@ def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
     assert (rows["kill"]["silent_callers"], rows["new address"]["silent_callers"]) == ([], ["proxy"])
 
 
-@pytest.mark.parametrize("words", [(), ("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])
+@pytest.mark.parametrize(
+    "words", [(), *for_releases([("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])]
+)
 def test_probes_and_tests_in_a_service(user, words):
     rows = user.result_until("web: kill", *words)["rows"]
     assert {row["fault"]: row["effect"] for row in rows}["kill"] == "fails meanwhile"
@@ -192,7 +196,7 @@ def test_probes_and_tests_in_a_service(user, words):
 @pytest.mark.ignores_load
 @pytest.mark.parametrize(
     ("line", "reason"),
-    [("mkdir once", "are flaky"), ("false", "fail without a fault")],
+    [pytest.param("mkdir once", "are flaky", marks=pytest.mark.release), ("false", "fail without a fault")],
 )
 def test_tests_that_fail_by_themselves_stop_it(user, line, reason):
     code, output = user.run("try", "--settle", "1s", "--", "sh", "-c", line)

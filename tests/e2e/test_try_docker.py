@@ -12,20 +12,15 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.choice import for_releases
 from tests.support.warm_command import warm_shoal
 
 pytestmark = pytest.mark.usefixtures("crun", "lab_home")
 ONLY_BASELINE = ("--budget", "1s", "--settle", "1s")
 OF_STORE = ("--service", "store", "--outage", "2s", "--settle", "3s")
 HIDDEN_ERROR = pytest.mark.experiments("web -> store: answer 503 to POST *")
-WITH_AND_WITHOUT_BUG = pytest.mark.parametrize(
-    ("bug", "expected"),
-    [
-        ("", []),
-        pytest.param(
-            "hides-errors", [("false-success", "web")], marks=[pytest.mark.ignores_load, HIDDEN_ERROR]
-        ),
-    ],
+WITH_BUG = pytest.param(
+    "hides-errors", [("false-success", "web")], marks=[pytest.mark.ignores_load, HIDDEN_ERROR]
 )
 TEST = "python /app/app.py test"
 RUNNER = """
@@ -136,7 +131,7 @@ def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
     "verb",
     [
         pytest.param("exec -T", marks=pytest.mark.alone),
-        pytest.param("run --rm", marks=[pytest.mark.ignores_load, HIDDEN_ERROR]),
+        pytest.param("run --rm", marks=[pytest.mark.release, pytest.mark.ignores_load, HIDDEN_ERROR]),
     ],
 )
 def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(project, verb):
@@ -182,7 +177,7 @@ def test_the_files_profiles_and_variables_of_the_script_define_the_project(proje
 @pytest.mark.long
 @pytest.mark.parametrize(
     "default",
-    ["", "services: {web: {ports: ['${UNSET}:']}}", DOES_NOT_START],
+    [*for_releases(["", "services: {web: {ports: ['${UNSET}:']}}"]), DOES_NOT_START],
     ids=["missing", "invalid", "broken"],
 )
 def test_a_project_that_only_the_script_knows_is_found(project, default):
@@ -196,7 +191,9 @@ def test_a_project_that_only_the_script_knows_is_found(project, default):
 @pytest.mark.long
 @pytest.mark.ignores_load
 @pytest.mark.experiments("store: kill", *HIDDEN_ERROR.args)
-@pytest.mark.parametrize("up", ["up --exit-code-from runner", "up -d; exit $(docker wait notes-runner-1)"])
+@pytest.mark.parametrize(
+    "up", ["up --exit-code-from runner", *for_releases(["up -d; exit $(docker wait notes-runner-1)"])]
+)
 def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project, up):
     (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
     script = f"export BUG=hides-errors\ndocker compose {up}"
@@ -208,7 +205,7 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
 
 
 @pytest.mark.long
-@WITH_AND_WITHOUT_BUG
+@pytest.mark.parametrize(("bug", "expected"), [pytest.param("", [], marks=pytest.mark.release), WITH_BUG])
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""
@@ -277,7 +274,10 @@ def test_tests_behind_a_wait_for_health_meet_an_outage(project):
 @pytest.mark.experiments("store: kill")
 @pytest.mark.parametrize(
     ("bug", "effect"),
-    [pytest.param("gives-up", "stays broken", marks=pytest.mark.ignores_load), ("", "fails meanwhile")],
+    [
+        pytest.param("gives-up", "stays broken", marks=pytest.mark.ignores_load),
+        pytest.param("", "fails meanwhile", marks=pytest.mark.release),
+    ],
 )
 def test_tests_behind_a_probe_in_the_store_meet_its_outage(project, bug, effect):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
@@ -307,6 +307,7 @@ def test_further_copies_serve_a_script_and_write_only_to_their_own_folders(proje
 
 
 @pytest.mark.long
+@pytest.mark.experiments("store: kill", *HIDDEN_ERROR.args)
 def test_errors_in_the_log_of_an_earlier_experiment_do_not_fail_later_runs(project):
     script = f"""
         docker compose run web {TEST} web:8000

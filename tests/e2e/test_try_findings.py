@@ -42,13 +42,24 @@ CASES = [
     ("dropped-at-shutdown", "front: stop during a request", "no-drain", "failed"),
     ("dropped-at-shutdown", "front: stop during a request", "drain", "passed"),
 ]
+LONG = {
+    (LOSE_REPLY, "new-key"),
+    (LOSE_REPLY, "same-key"),
+    ("front -> back: drop idle connections", "pool,once"),
+    ("front: stop during a request", "no-drain"),
+}
+"""The cases of `make test-all`. On virtual time, tests/shoal/trial has every kind of finding."""
+
+
+def case(kind, experiment, how, verdict):
+    marks = [] if (experiment, how) in LONG else [pytest.mark.release]
+    if verdict == "failed":
+        marks.append(pytest.mark.ignores_load)
+    return pytest.param(kind, experiment, how, verdict, marks=marks)
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize(
-    ("kind", "experiment", "how", "verdict"),
-    [pytest.param(*case, marks=pytest.mark.ignores_load if case[-1] == "failed" else ()) for case in CASES],
-)
+@pytest.mark.parametrize(("kind", "experiment", "how", "verdict"), [case(*row) for row in CASES])
 def test_a_saved_finding_fails_only_with_its_mistake(tmp_path, kind, experiment, how, verdict):
     scenario = {
         "title": kind,

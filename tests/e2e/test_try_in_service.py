@@ -16,7 +16,7 @@ def copy_project(user):  # noqa: F811
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("address", ["127.0.0.1", "[::1]", "web"])
+@pytest.mark.parametrize("address", [pytest.param("127.0.0.1", marks=pytest.mark.release), "[::1]", "web"])
 def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  # noqa: F811
     copy_project(user)
     tests = "--in", "web", "--", "python", "-S", "/srv/smoke.py", address

@@ -22,7 +22,7 @@ def her_port():
 
 @pytest.mark.parametrize(
     "compose",
-    ["", "services: {web: {image: '${UNSET:?}'}}", DOES_NOT_START],
+    ["", "services: {web: {image: '${UNSET:?}'}}", pytest.param(DOES_NOT_START, marks=pytest.mark.release)],
     ids=["missing", "invalid", "broken"],
 )
 def test_not_while_shoal_looks_for_the_project(project, her_port, compose):  # noqa: F811

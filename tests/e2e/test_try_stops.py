@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.e2e.test_try_docker import OF_STORE, WITH_AND_WITHOUT_BUG, errors, project  # noqa: F401 - the fixture
+from tests.e2e.test_try_docker import OF_STORE, WITH_BUG, errors, project  # noqa: F401 - the fixture
 
 pytestmark = [pytest.mark.usefixtures("crun", "lab_home"), pytest.mark.long]
 KEEPER = """
@@ -109,7 +109,7 @@ def test_tests_whose_result_depends_on_their_last_stop_never_pass(project, check
     assert json.loads(done.stdout)["stopped"].startswith(reason)
 
 
-@WITH_AND_WITHOUT_BUG
+@pytest.mark.parametrize(("bug", "expected"), [("", []), WITH_BUG])
 def test_tests_that_restart_a_service_get_their_verdict(project, bug, expected):  # noqa: F811
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""

@@ -68,6 +68,7 @@ PROGRAMS = {
 }
 ALONE = ("traffic", "wrong, written fault")
 """The live verdicts of `shoal play` and of `shoal.play`, on an idle machine."""
+FOR_RELEASES = ("wrong, fault on another port", "right, chaos")
 
 
 def case(name, word, *, is_long=True):
@@ -76,7 +77,9 @@ def case(name, word, *, is_long=True):
         marks.append(pytest.mark.alone)
     elif word == "failed":
         marks.append(pytest.mark.ignores_load)
-    if is_long:
+    if name in FOR_RELEASES:
+        marks.append(pytest.mark.release)
+    elif is_long:
         marks.append(pytest.mark.long)
     return pytest.param(name, marks=marks)
 
