@@ -43,9 +43,14 @@ RED_COLUMNS = """() => {
 }"""
 
 
+@pytest.fixture(scope="module")
+def played_cuts() -> tuple[RunRecording, Result]:
+    return record_simulation(CUTS, 0)
+
+
 @pytest.fixture
-def small_screen(tmp_path: Path) -> Iterator[Page]:
-    with opened(report(tmp_path, *record_simulation(CUTS, 0))) as page:
+def small_screen(tmp_path: Path, played_cuts: tuple[RunRecording, Result]) -> Iterator[Page]:
+    with opened(report(tmp_path, *played_cuts)) as page:
         page.set_viewport_size({"width": 1280, "height": 720})
         yield page
 
