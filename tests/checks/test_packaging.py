@@ -15,6 +15,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from tests.support.choice import by_suite
 from tests.support.sources import PAGES, ROOT, Links, copy_sources
 
 pytestmark = pytest.mark.slow
@@ -113,8 +114,7 @@ WAYS: dict[str, Callable[[Path], str | Path]] = {
 }
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", by_suite(WAYS, long=["sdist", "git URL"]))
 def test_every_way_installs_everything(way: str, tmp_path: Path) -> None:
     assert differences(WAYS[way](tmp_path), tmp_path / "site") == []
 

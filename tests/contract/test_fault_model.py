@@ -46,12 +46,20 @@ def test_in_the_simulator(jails) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("path", ["switchboard", "fast-path"])
-def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.MonkeyPatch, path: str) -> None:
+@pytest.mark.parametrize(
+    ("path", "more_seeds"),
+    [
+        pytest.param("switchboard", (), id="switchboard"),  # the simulator runs the same code
+        pytest.param("fast-path", FOUND, id="fast-path"),
+        pytest.param("switchboard", (*range(1, 5), *FOUND), id="switchboard-more", marks=pytest.mark.release),
+        pytest.param("fast-path", range(1, 5), id="fast-path-more", marks=pytest.mark.release),
+    ],
+)
+def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch, path: str, more_seeds) -> None:
     need_command("crun", "crun")
     need_command("nft", "nftables")
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
-    assert not disagreements(path, [*range(1, 5), *FOUND, ESTABLISHED, ONE_WAY_NEW, RESTART, UNPLUGGED])
+    assert not disagreements(path, [*more_seeds, ESTABLISHED, ONE_WAY_NEW, RESTART, UNPLUGGED])
 
 
 @pytest.mark.long

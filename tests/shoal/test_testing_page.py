@@ -53,9 +53,9 @@ def test_the_first_test_fails_until_the_server_syncs(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("example", "found"),
     [
-        ("election", 'printed too often: "leader of term '),
+        pytest.param("election", 'printed too often: "leader of term ', marks=pytest.mark.release),
         ("shop", "Left contains one more item"),
-        ("jobs", "Extra items in the right set"),
+        pytest.param("jobs", "Extra items in the right set", marks=pytest.mark.release),
     ],
 )
 @pytest.mark.long

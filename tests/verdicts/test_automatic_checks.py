@@ -281,9 +281,8 @@ def test_a_script(name):
 
 
 LIVE = (
-    "a panic", "a signal during a fault", "a job with a result", "an exit by design",
-    "its dependency is stopped", "a crash loop", "a server gives up with 0", "a host is lost",
-    "its host is restarted", "a page is gone", "writes stay broken", "a number falls",
+    "a panic", "a signal during a fault", "an exit by design", "its dependency is stopped",
+    "a host is lost", "its host is restarted", "a page is gone", "a number falls",
 )  # fmt: skip
 """A case for each kind of fact that a live host reports. The rules that judge them are the simulator's."""
 

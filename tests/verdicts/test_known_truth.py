@@ -121,7 +121,9 @@ def test_a_busy_machine_explains_what_is_late_but_no_lost_write(monkeypatch):
 
 @pytest.mark.long
 @pytest.mark.usefixtures("crun")
-@pytest.mark.parametrize(("mistake", "word"), [("refuses", "passed"), ("forgets", "failed")])
+@pytest.mark.parametrize(
+    ("mistake", "word"), [pytest.param("refuses", "passed", marks=pytest.mark.release), ("forgets", "failed")]
+)
 def test_a_sample_runs_live(mistake, word, tmp_path, monkeypatch):
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path))
     case = Case(1, "set", mistake, "json", faults=(KILL | {"at": "4s"},), reads=0)

@@ -21,6 +21,7 @@ from shoal.node.calls.events import ReplyBegan, RequestBegan
 from shoal.node.calls.reader import ConnectionReader
 from tests.node.calls.replay import check_truth, feed, save
 from tests.node.calls.truth import DRIVERS
+from tests.support.choice import by_suite
 from tests.support.compilers import go_program
 from tests.support.debian import Release, cache
 from tests.support.session import need_command
@@ -221,7 +222,16 @@ def prepare(request, name):
     return request.getfixturevalue(DRIVERS[name].language), port, query
 
 
-@pytest.mark.parametrize("name", DRIVERS)
+def drivers_of(protocol=""):
+    """Leave the cases that compile the Go program to releases. test_recordings.py replays their bytes."""
+    names = [name for name, driver in DRIVERS.items() if protocol in driver.protocol]
+    without_go = [
+        name for name in names if DRIVERS[name].language != "go" and DRIVERS[name].protocol in SERVERS
+    ]
+    return by_suite(names, long=without_go)
+
+
+@pytest.mark.parametrize("name", drivers_of())
 async def test_the_calls_of_a_driver_are_read(request, name):
     program, port, _ = prepare(request, name)
     relay = Relay(port)
@@ -232,7 +242,7 @@ async def test_the_calls_of_a_driver_are_read(request, name):
 
 
 @pytest.mark.parametrize(("kind", "rows"), [("INSERT notes", "1"), ("COMMIT of INSERT notes", "8")])
-@pytest.mark.parametrize("name", [name for name, driver in DRIVERS.items() if "SQL" in driver.protocol])
+@pytest.mark.parametrize("name", drivers_of("SQL"))
 async def test_a_write_survives_a_reset_at_the_beginning_of_its_reply(request, name, kind, rows):
     program, port, query = prepare(request, name)
     relay = Relay(port, cut_at=kind)

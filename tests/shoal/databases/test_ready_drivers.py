@@ -18,6 +18,7 @@ from shoal.databases.session import AccessDenied, NoEffect, Tunnels
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
 from tests.node.calls.test_real_drivers import HOST, postgresql, run, serving  # noqa: F401 - a fixture
+from tests.support.choice import for_releases
 from tests.support.loopback_tunnels import connect_on_loopback
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
@@ -103,7 +104,7 @@ def test_mysql_does_not_guess_the_role_of_one_of_several_members(tmp_path):
 
 
 @pytest.mark.parametrize("last_operation", ["read", "write"])
-@pytest.mark.parametrize("attempt", range(3))  # the kill races with the journal
+@pytest.mark.parametrize("attempt", [0, *for_releases([1, 2])])  # the kill races with the journal
 def test_a_value_from_a_single_mongodb_survives_a_kill(tmp_path, last_operation, attempt):
     build = CLUSTERS["mongodb"].folder()
     server = ["env", f"LD_LIBRARY_PATH={build}", build / "mongod", "--dbpath", tmp_path, "--nounixsocket"]

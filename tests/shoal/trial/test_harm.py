@@ -10,7 +10,7 @@ from shoal.trial.report.formats import as_json, as_junit
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Web, add_and_count, jobs, new_name, notes, request, worker
 from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, now, unexplained_of
-from tests.support.choice import sampled
+from tests.support.choice import for_releases, sampled
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.draw import check_pair, check_project
 from tests.tools.known_truth.projects.model import Batch, Daemon, Handler
@@ -259,7 +259,7 @@ def test_a_generated_project_gets_its_true_verdict(seed):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(1, 4))
+@pytest.mark.parametrize("seed", [1, *for_releases([2, 3])])
 def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
     checks = check_pair(seed)
     assert [checked.word for checked in checks] == ["passed", "failed", "failed"], checks
