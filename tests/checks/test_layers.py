@@ -34,6 +34,8 @@ BAD_IMPORTS = {
     },
     "trial": {"shoal/trial/judge/bad.py": "import shoal.trial.stage.stage"},
     "trial-entry": {"shoal/cli/bad.py": "import shoal.trial.runner"},
+    "database-drivers": {"shoal/runs/bad.py": "import shoal.databases.drivers.redis"},
+    "database-records": {"shoal/runs/worse.py": "import shoal.databases.records.redis"},
     "shim": {"shoal/engines/simulator/worse.py": "import shoal.engines.simulator.shim.threads"},
     "shim-alone": {"shoal/engines/simulator/shim/bad.py": "import shoal.node.errors"},
     "live": {"shoal/cluster/live/bad.py": "import shoal.engines.simulator.loop"},

@@ -36,7 +36,7 @@ def stays(machine: Machine, command: str) -> Program:
 def test_two_laptops_from_nothing_to_a_ping(room: Room) -> None:
     anna, ben = room.machines
     blocks = COMMANDS.findall(PAGE.read_text())
-    prepare, certificates, etcd, first, token, second, web, ping, chaos, make_space = blocks
+    prepare, certificates, etcd, first, token, second, web, ping, chaos = blocks
     assert prepare.startswith("make runtime")  # it has happened, or no test would run
     run(anna, certificates)
     stays(anna, etcd.replace("/usr/bin/etcd", str(find_binary())))  # this machine may lack the package
@@ -56,8 +56,5 @@ def test_two_laptops_from_nothing_to_a_ping(room: Room) -> None:
     assert "3 packets received" in run(ben, ping)
     run(anna, f"export SHOAL_HOME={anna.directory}", chaos)
     assert "100% packet loss" in ben.start("sh", "-c", ping).all()
-    home, (status, *others) = f"export SHOAL_HOME={anna.directory}", make_space.splitlines()
-    (revision,) = re.findall(r'"Revision" : (\d+)', run(anna, home, status))
-    said = run(anna, home, *(command.replace("123456", revision) for command in others))
-    assert f"compacted revision {revision}" in said
+    home = f"export SHOAL_HOME={anna.directory}"
     run(anna, home, "shoal down --name classroom")  # ends the gateway that `shoal connect` has started

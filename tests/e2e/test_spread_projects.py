@@ -46,7 +46,9 @@ def test_shared_storage_outlives_its_first_host_which_is_a_worker(own, tmp_path)
     )
     (tmp_path / "a.yaml").write_text(f"name: shop\nservices: {{first: {service}}}\nvolumes: {{files: }}")
     (tmp_path / "b.yaml").write_text(f"services: {{second: {service}}}")
-    with shoal.live(NAME) as swarm:
+    # Shared storage outlives a power failure whether it is synced or not, so the run proves no durability.
+    is_undecided = pytest.raises(shoal.Undecided, match="could lose nothing of /files/log")
+    with is_undecided, shoal.live(NAME) as swarm:
 
         def shell(container, script):
             return swarm.do("exec", container=container, command=["sh", "-c", script], within="60s").split()
