@@ -114,7 +114,7 @@ WAYS: dict[str, Callable[[Path], str | Path]] = {
 }
 
 
-@pytest.mark.parametrize("way", by_suite(WAYS, long=["sdist", "git URL"]))
+@pytest.mark.parametrize("way", by_suite(WAYS, long=["git URL"]))
 def test_every_way_installs_everything(way: str, tmp_path: Path) -> None:
     assert differences(WAYS[way](tmp_path), tmp_path / "site") == []
 

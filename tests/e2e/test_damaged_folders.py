@@ -38,7 +38,7 @@ SCENARIO = {
 }
 
 
-@pytest.mark.parametrize("command", ["play", "sim"])
+@pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.release)])
 def test_the_kept_folder_is_that_of_the_guilty_power_failure(command, tmp_path, guest_kernel):
     (file := tmp_path / "run.yaml").write_text(json.dumps(SCENARIO))
     result = json.loads(typed(command, file, "--json", "--keep", tmp_path / "kept")[1])

@@ -148,6 +148,7 @@ timeline:
 """
 
 
+@pytest.mark.release
 @pytest.mark.ignores_load
 def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")

@@ -66,6 +66,7 @@ def ask(connection, question=b"who"):
     return connection.recv(99)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", KINDS)
 def test_connections_that_the_kernel_has_opened_keep_their_server_through_a_fault(up, kind):
     wait_until_kernel_opens(up, kind)
@@ -144,6 +145,7 @@ def test_a_connection_goes_on_and_closes_after_the_kernel_has_forgotten_it(up, k
         assert closing.recv(9) == b""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("client", "kind"), [("client", "container"), ("on-overlay", "service")])
 def test_the_kernel_carries_another_host_s_connection(up, client, kind):
     """The first client has the same address as its server. The second leaves by an isolated port."""
@@ -154,7 +156,7 @@ def test_the_kernel_carries_another_host_s_connection(up, client, kind):
     wait_until(lambda: is_in_kernel(up, chat, 30_000))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_rolling_update_moves_new_connections_to_the_new_tasks(up):
     wait_until_kernel_opens(up, "service")
     old = {up.ask_name("service") for _ in range(TASKS)}

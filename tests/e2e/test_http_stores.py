@@ -37,7 +37,7 @@ def shoal_command(folder, *words):
             r"client \d+ wrote \d+ to key \d+ at n\d",
             marks=pytest.mark.release,
         ),
-        ("sim", "right", "causal", ""),
+        pytest.param("sim", "right", "causal", "", marks=pytest.mark.release),
         pytest.param(
             "play",
             "forgets-reads",

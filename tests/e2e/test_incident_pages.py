@@ -14,7 +14,7 @@ from tests.support.warm_command import with_warm_shoal
 FIRST_BLOCK = 200
 """Of addresses; the pages have one each from here on. Clusters with a name have smaller ones."""
 PAGES = {name: incident(name).page for name in names()}
-IN_TEST_ALL = ("dead-backend", "manager-not-demoted", "stale-forwarding", "stale-udp-flow")
+IN_TEST_ALL = ("manager-not-demoted", "stale-forwarding", "stale-udp-flow")
 """tests/shoal/scenario/incidents makes and fixes every incident on virtual time."""
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "docker_cli")]

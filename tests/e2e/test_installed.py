@@ -75,7 +75,10 @@ def installed(tmp_path_factory: pytest.TempPathFactory) -> Installed:
     return Installed(folder, environment, tmp_path_factory.mktemp("h"))
 
 
-@pytest.mark.parametrize(("kind", "arguments"), [("simulated", "nodes=2, seed=1"), ("live", "nodes=2")])
+@pytest.mark.parametrize(
+    ("kind", "arguments"),
+    [pytest.param("simulated", "nodes=2, seed=1", marks=pytest.mark.release), ("live", "nodes=2")],
+)
 @pytest.mark.long
 def test_a_script_has_a_node_module_of_its_own(installed: Installed, kind: str, arguments: str) -> None:
     (installed.folder / "script.py").write_text(SCRIPT.format(kind=kind, arguments=arguments))

@@ -163,7 +163,7 @@ def test_status_and_metrics_say_by_how_much_a_stalled_host_was_late(up):
     assert re.search(r"Warning: in the last minute, Shoal could not keep up: .* ms late", ask("status"))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(1200)
 @pytest.mark.usefixtures("lab_home")
 @pytest.mark.parametrize("engine", ["play", "sim"])

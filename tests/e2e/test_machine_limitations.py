@@ -83,7 +83,7 @@ def test_the_owner_of_a_folder_from_docker_is_named(sh, needs_root, mode, part):
         ("play --name default s.yaml", "sleep 2; chown 999 /tmp", {}),
         ("play --name default s.yaml", "true", {"user": "999"}),
         ("try --settle 2s", "chown 999 /tmp", {"restart": "always"}),
-        ("try --settle 2s -- false", "sleep 3; chown 999 /tmp", {}),
+        pytest.param("try --settle 2s -- false", "sleep 3; chown 999 /tmp", {}, marks=pytest.mark.release),
     ],
 )
 def test_an_experiment_quotes_the_cause_and_does_not_fail(sh, command, script, keys):

@@ -33,7 +33,7 @@ def sh():
         yield Terminal(Path(name))
 
 
-@pytest.mark.parametrize("command", ["play", "sim"])
+@pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.release)])
 def test_a_scenario(sh, command):
     sh(f"fails shoal {command} it.yaml --json >result.json")
     result = json.loads((sh.folder / "result.json").read_text())

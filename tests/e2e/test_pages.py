@@ -151,6 +151,7 @@ FOR_RELEASES = (
     "docs/reference/cluster/sites.md",
     f"{TEACHING}#submissions {TEACHING}#gradescope {TEACHING}#write-a-lab",
     "docs/guides/take-or-teach-a-course.md",
+    "docs/guides/run-a-cluster.md",
     f"{SERVICES}#run-a-service",
     f"{SERVICES}#stacks",
 )

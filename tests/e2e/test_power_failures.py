@@ -125,7 +125,7 @@ time.sleep(999)
 """
 
 
-@pytest.mark.parametrize("engine", ["play", "sim"])
+@pytest.mark.parametrize("engine", ["play", pytest.param("sim", marks=pytest.mark.release)])
 def test_a_file_that_the_server_reads_back_counts_wherever_it_lies(play, engine, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")

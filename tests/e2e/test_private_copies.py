@@ -140,7 +140,7 @@ def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("command", ["play", "sim"])
+@pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.release)])
 def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command, request):
     if command == "sim":
         request.getfixturevalue("guest_kernel")
@@ -313,7 +313,7 @@ true
 """
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.timeout(600)
 def test_the_containers_of_her_tests_work_on_the_copies(sh):
     hers = "site/a site/b site/c uploads/a named/a extra/a store/a outer/a"

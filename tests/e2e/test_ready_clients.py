@@ -19,9 +19,6 @@ from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
-LONG = "postgres"
-"""The cluster of `make test-all`. In test_ready_servers.py, each client meets a single real server."""
-
 
 def passing_result(folder, scenario, variables, command=("play",)):
     (folder / "s.yaml").write_text(json.dumps(scenario))
@@ -34,13 +31,9 @@ def passing_result(folder, scenario, variables, command=("play",)):
     return result
 
 
+@pytest.mark.release  # in test_ready_servers.py, each client meets a single real server
 @pytest.mark.parametrize(
-    "system",
-    [
-        pytest.param(name, marks=() if name == LONG else pytest.mark.release)
-        for name in SYSTEMS
-        if name != HTTP and (name in BUILDS or not SYSTEMS[name].fork_of)
-    ],
+    "system", [name for name in SYSTEMS if name != HTTP and (name in BUILDS or not SYSTEMS[name].fork_of)]
 )
 def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids, crun, fuse):
     control = BUGS["mariadb-g-single" if system == "mariadb" else f"{system}-right"]
@@ -70,7 +63,8 @@ def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids
             assert any(call["outcome"] == "failed" for call in own), "a dead server gets no request"
 
 
-@pytest.mark.parametrize("engine", ["play", pytest.param("sim", marks=pytest.mark.release)])
+@pytest.mark.release
+@pytest.mark.parametrize("engine", ["play", "sim"])
 def test_three_lines_search_a_cluster_whose_image_has_no_shell(engine, tmp_path, further_ids, crun, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")

@@ -82,7 +82,7 @@ ENDINGS = {
         ("", "stop"),
         pytest.param("--simulated", "stop", marks=pytest.mark.release),
         pytest.param("--seed 7", "crash", marks=pytest.mark.release),
-        ("--etcd-members 3", "shutdown"),
+        pytest.param("--etcd-members 3", "shutdown", marks=pytest.mark.release),
         pytest.param("--etcd-members 3 --insecure", "stop", marks=pytest.mark.release),
         ("--no-swarm", "crash"),
     ],
@@ -184,8 +184,8 @@ def test_data_that_cannot_be_opened_is_refused_and_kept(user):
 @pytest.mark.parametrize(
     ("options", "between"),
     [
-        ("--no-swarm", "true"),
-        ("", "true"),
+        pytest.param("--no-swarm", "true", marks=pytest.mark.release),
+        pytest.param("", "true", marks=pytest.mark.release),
         ("", "shoal stop"),
     ],
 )
@@ -236,7 +236,7 @@ def test_a_seed_does_not_repeat_its_ids_after_a_resume(user):
 
 
 @long
-@pytest.mark.parametrize("option", ["", "--live"])
+@pytest.mark.parametrize("option", ["", pytest.param("--live", marks=pytest.mark.release)])
 def test_a_lab_resumes(option, user):
     user(f"shoal lab start 1 --as student {option}; docker network create mine")
     marks = user("cd lab-*; shoal lab check --json || true")
@@ -322,7 +322,10 @@ def test_the_tour_spares_her_cluster_and_a_crashed_run_is_cleaned_up(user):
 
 
 @long
-@pytest.mark.parametrize(("options", "ending"), [("", "stop"), ("--etcd-members 3 --insecure", "crash")])
+@pytest.mark.parametrize(
+    ("options", "ending"),
+    [("", "stop"), pytest.param("--etcd-members 3 --insecure", "crash", marks=pytest.mark.release)],
+)
 def test_a_cluster_resumes_beside_a_neighbor_and_a_task_finds_its_volume(options, ending, user, tmp_path):
     user(f"""
         shoal up -d --hosts 2 {options}

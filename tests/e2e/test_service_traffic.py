@@ -223,6 +223,7 @@ def test_requests_survive_watch_delay_loss_partition_heal_and_the_end_of_their_t
     asking.go_through_kernel()
 
 
+@pytest.mark.release
 def test_only_a_busy_connection_outlives_the_idle_timeout(asking: Hosts) -> None:
     asking.go_through_kernel()
     begun = [progress[1:] for progress in asking.progress()]

@@ -1,6 +1,7 @@
 """Under every kind of network fault, a client in the shell measures what it measures in a container."""
 
 import statistics
+from itertools import product
 
 import pytest
 
@@ -8,6 +9,7 @@ from shoal.node.chaos.impairments.catalog import KINDS as FAULT_KINDS
 from shoal.node.chaos.impairments.packet_fault import PacketFault
 from shoal.node.chaos.impairments.partition import Partition
 from tests.e2e.port_cluster import KINDS, port_cluster
+from tests.support.choice import by_suite
 from tests.support.fault_examples import EXAMPLES
 
 FAULTS = {
@@ -30,6 +32,13 @@ FAULTS = {
     "ports --on node-1": "tcp outcome",
     "ports --on node-1 --reject": "tcp outcome",
 }
+IN_TEST_ALL = (
+    ("delay 20ms --on node-1", "service"),
+    ("loss 6%", "service"),
+    ("bandwidth 4mbit", "container"),
+    ("partition --port {port} --reject", "service"),
+    ("ports --on node-1 --reject", "container"),
+)
 SERVERS = {"container": "near", "service": "far"}
 ROUNDS_MIN, ROUNDS_MAX = 2, 7
 SHARE_NOISE, TIME_NOISE, TIME_NOISE_S = 0.05, 0.1, 0.004
@@ -51,13 +60,6 @@ def up(lab_home, docker_at):
         yield cluster
 
 
-def cases():
-    """Give each fault with each kind of server. `make test-all` has the kinds in turns."""
-    for number, fault in enumerate(FAULTS):
-        for turn, kind in enumerate(KINDS):
-            yield pytest.param(fault, kind, marks=() if number % len(KINDS) == turn else pytest.mark.release)
-
-
 def differences(own, others):
     """Return the figures whose medians differ by more than the rounds of ``others`` do."""
     found = {}
@@ -74,8 +76,7 @@ def differences(own, others):
     return found
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("fault", "kind"), list(cases()))
+@pytest.mark.parametrize(("fault", "kind"), by_suite(product(FAULTS, KINDS), long=IN_TEST_ALL))
 def test_the_shell_measures_what_a_container_measures(up, fault, kind):
     timeout_s = 2 if FAULTS[fault] == "tcp outcome" else 20
     in_shell, in_container = [], []

@@ -35,6 +35,7 @@ def round_trip_ms(user):
     return min(map(float, re.findall(r"time=([\d.]+)", user(ping))))
 
 
+@pytest.mark.long
 def test_a_simulated_cluster_keeps_its_sites(user, tmp_path):
     sites, other = write_sites(tmp_path, "a.yaml"), write_sites(tmp_path, "b.yaml", link="delay: 1ms")
     assert "have 2 hosts, not 3" in user(f"! shoal up -d --sites {sites} --hosts 3 2>&1")
@@ -62,7 +63,7 @@ def test_a_traced_connection_is_answered_after_one_round_trip(user, tmp_path):
         assert traced_ms(user(f"shoal trace node-1/probe {destination}")) == pytest.approx(80, abs=2)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_trace_from_the_machine_includes_its_link(user, tmp_path):
     sites = write_sites(tmp_path, "a.yaml", "{home: 0, eu: 1, us: 1}", "round_trip: 200ms")
     user(f"shoal up -d --sites {sites}")

@@ -117,6 +117,7 @@ def test_hosts_report_and_give_out_the_resources_in_their_settings(do):
     do("service", "rm", "large")
 
 
+@pytest.mark.release
 def test_traefik_follows_a_scaled_service(do, tmp_path):
     conda = ("micromamba", "create", "--quiet", "--yes", "--override-channels", "--channel", "conda-forge")
     program = fetched(TRAEFIK, *conda, TRAEFIK, "--prefix") / "bin/traefik"

@@ -110,8 +110,8 @@ def test_a_named_volume_outlasts_a_new_container(shoal, fuse):
     assert result["coverage"]["replacements"]
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("engine", [pytest.param("play", marks=pytest.mark.release), "sim"])
+@pytest.mark.release
+@pytest.mark.parametrize("engine", ["play", "sim"])
 def test_one_command_finds_the_loss_of_a_sentinel_set_up(shoal, engine, tmp_path, fuse, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
@@ -130,7 +130,11 @@ def test_one_command_finds_the_loss_of_a_sentinel_set_up(shoal, engine, tmp_path
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("lasts", "code"), [({"for": ["1s", "2s"]}, 3), ({}, 0)], ids=["brief", "settle"])
+@pytest.mark.parametrize(
+    ("lasts", "code"),
+    [({"for": ["1s", "2s"]}, 3), pytest.param({}, 0, marks=pytest.mark.release)],
+    ids=["brief", "settle"],
+)
 def test_a_store_without_a_failover_passes_only_after_a_long_absence_of_its_primary(shoal, lasts, code):
     services = {name: SENTINELS[name] for name in ("r1", "r2")}
     chaos = {"containers": ["r1", "r2"], "without": ["kill", "restart"], "until": "5s", **lasts}
@@ -226,7 +230,7 @@ def test_a_project_without_a_store_is_sent_to_shoal_try(shoal, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["compose.yaml"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_store_that_needs_restarts_passes_only_with_the_saved_scenario(shoal, fuse):
     # Its second start fails, as that of a server whose peer is not up yet.
     starts = f"echo >>/data/starts; [ $$(wc -l </data/starts) = 2 ] && exit 3; exec redis-server {DURABLE}"

@@ -123,6 +123,7 @@ def test_without_its_supervisor_a_cluster_works_on_and_goes_without_a_trace(brok
     assert not cluster.directory.exists()
 
 
+@pytest.mark.release
 def test_the_clock_of_the_machine_jumps_by_an_hour_and_back(
     lab_home: Path, tmp_path: Path, faketime: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

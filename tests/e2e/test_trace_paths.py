@@ -178,6 +178,7 @@ def test_the_mesh_has_no_docker_proxy_at_localhost(swarm: Cluster) -> None:
     assert "docker-proxy" not in told
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("swarm", ["another-live"], indirect=True)  # the test changes its hosts for good
 def test_paths_stay_the_same_when_the_kernel_routes_for_the_hosts(swarm: Cluster) -> None:
     admin = {

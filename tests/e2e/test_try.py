@@ -100,6 +100,7 @@ def user():
         yield User(Path(name))
 
 
+@pytest.mark.release
 @pytest.mark.alone
 @pytest.mark.timeout(1500)
 def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
@@ -135,6 +136,7 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     assert code == 0, output
 
 
+@pytest.mark.release
 @pytest.mark.ignores_load
 @pytest.mark.experiments("web: kill", "web: new address")
 def test_a_bad_row_is_found_and_played_again(user):

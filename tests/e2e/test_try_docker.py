@@ -12,7 +12,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.choice import for_releases
 from tests.support.warm_command import warm_shoal
 
 pytestmark = pytest.mark.usefixtures("crun", "lab_home")
@@ -147,13 +146,13 @@ def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(proj
     assert project.shoal("play", "--allow-local", saved).returncode == 1
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_an_exec_alone_gives_the_project_its_name(project):
     script = f"docker compose -p ci exec -T web {TEST} ci-web-1:8000"
     assert ("web", "store") in links(project.try_script(script))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_script_can_use_the_container_names_of_compose_1(project, monkeypatch):
     monkeypatch.setenv("COMPOSE_COMPATIBILITY", "true")
     script = f"docker compose up -d\ndocker exec notes_web_1 {TEST} localhost:8000"
@@ -174,10 +173,10 @@ def test_the_files_profiles_and_variables_of_the_script_define_the_project(proje
     assert sorted(project.try_script(script)["graph"]["services"]) == ["cache", "store", "web"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     "default",
-    [*for_releases(["", "services: {web: {ports: ['${UNSET}:']}}"]), DOES_NOT_START],
+    ["", "services: {web: {ports: ['${UNSET}:']}}", DOES_NOT_START],
     ids=["missing", "invalid", "broken"],
 )
 def test_a_project_that_only_the_script_knows_is_found(project, default):
@@ -188,12 +187,10 @@ def test_a_project_that_only_the_script_knows_is_found(project, default):
     assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.ignores_load
 @pytest.mark.experiments("store: kill", *HIDDEN_ERROR.args)
-@pytest.mark.parametrize(
-    "up", ["up --exit-code-from runner", *for_releases(["up -d; exit $(docker wait notes-runner-1)"])]
-)
+@pytest.mark.parametrize("up", ["up --exit-code-from runner", "up -d; exit $(docker wait notes-runner-1)"])
 def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project, up):
     (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
     script = f"export BUG=hides-errors\ndocker compose {up}"
@@ -259,7 +256,7 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
     assert "Shoal has refused to pause store" in str(result["undecided"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.ignores_load
 @pytest.mark.experiments("store: kill")
 def test_tests_behind_a_wait_for_health_meet_an_outage(project):
@@ -289,7 +286,7 @@ def test_tests_behind_a_probe_in_the_store_meet_its_outage(project, bug, effect)
     assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == effect
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_further_copies_serve_a_script_and_write_only_to_their_own_folders(project):
     compose = project.folder / "compose.yaml"
     compose.write_text(compose.read_text().replace(":/app:ro", ":/app"))
@@ -332,7 +329,10 @@ def test_a_service_can_need_what_the_script_prepares(project):
 @pytest.mark.long
 @pytest.mark.parametrize(
     "way",
-    ["image: 'alpine:built-in', volumes: ['./made:/made:ro']", "build: ., image: made"],
+    [
+        "image: 'alpine:built-in', volumes: ['./made:/made:ro']",
+        pytest.param("build: ., image: made", marks=pytest.mark.release),
+    ],
     ids=["mount", "build"],
 )
 def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
@@ -350,7 +350,7 @@ def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
     assert ("(tests)", "web") in links(project.try_script(script))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.experiments("web: *one*")
 def test_tests_in_the_second_replica_outlast_the_kill_of_one_replica(project):
     (project.folder / "compose.override.yaml").write_text("services: {web: {scale: 2, ports: !reset []}}")

@@ -50,7 +50,9 @@ def outside():
 
 @pytest.mark.long
 @pytest.mark.usefixtures("crun")
-@pytest.mark.parametrize(("copies", "seed"), [(1, 1), (3, 2)], ids=["one", "several"])
+@pytest.mark.parametrize(
+    ("copies", "seed"), [pytest.param(1, 1, marks=pytest.mark.release), (3, 2)], ids=["one", "several"]
+)
 def test_her_folder_ends_as_the_runs_of_the_first_copy_leave_it(tmp_path, outside, copies, seed):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = str(free.getsockname()[1])

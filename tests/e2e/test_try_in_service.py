@@ -16,7 +16,14 @@ def copy_project(user):  # noqa: F811
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("address", [pytest.param("127.0.0.1", marks=pytest.mark.release), "[::1]", "web"])
+@pytest.mark.parametrize(
+    "address",
+    [
+        pytest.param("127.0.0.1", marks=pytest.mark.release),
+        "[::1]",
+        pytest.param("web", marks=pytest.mark.release),
+    ],
+)
 def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  # noqa: F811
     copy_project(user)
     tests = "--in", "web", "--", "python", "-S", "/srv/smoke.py", address
@@ -28,6 +35,7 @@ def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  
     assert (rows["", "web", "kill"], "fixtures" in str(rows)) == ("recovers", False)
 
 
+@pytest.mark.release
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("docker_cli")
 def test_pytest_in_a_service_gets_a_selection_and_its_application_is_named(user):  # noqa: F811

@@ -109,7 +109,7 @@ def test_tests_whose_result_depends_on_their_last_stop_never_pass(project, check
     assert json.loads(done.stdout)["stopped"].startswith(reason)
 
 
-@pytest.mark.parametrize(("bug", "expected"), [("", []), WITH_BUG])
+@pytest.mark.parametrize(("bug", "expected"), [pytest.param("", [], marks=pytest.mark.release), WITH_BUG])
 def test_tests_that_restart_a_service_get_their_verdict(project, bug, expected):  # noqa: F811
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""

@@ -68,7 +68,7 @@ PROGRAMS = {
 }
 ALONE = ("traffic", "wrong, written fault")
 """The live verdicts of `shoal play` and of `shoal.play`, on an idle machine."""
-FOR_RELEASES = ("wrong, fault on another port", "right, chaos")
+FOR_RELEASES = ("wrong, fault on another port", "right, chaos", "wrong, chaos")
 
 
 def case(name, word, *, is_long=True):

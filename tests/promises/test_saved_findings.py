@@ -70,7 +70,7 @@ def test_a_saved_finding_is_confirmed_again(place, shop):
     assert "web repeats EVAL to redis when the reply is lost" in " ".join(said.split())
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.ignores_load
 @pytest.mark.timeout(600)
 @pytest.mark.usefixtures("crun", "docker_cli", "namespaces")

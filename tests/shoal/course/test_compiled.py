@@ -32,7 +32,8 @@ def graded(folder: Path, language: str, text: str | None = None) -> Grade:
     return grade(place.create_grading_job())
 
 
-@pytest.mark.parametrize("language", by_suite(NAMES, long=["go"]))
+@pytest.mark.release
+@pytest.mark.parametrize("language", NAMES)
 def test_lab_10_gets_full_points_on_virtual_time(language: str, tmp_path: Path) -> None:
     with compiler_for(NAMES[language]):
         found = graded(tmp_path, language, (RIGHT / f"broadcast{Path(NAMES[language]).suffix}").read_text())

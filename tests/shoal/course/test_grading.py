@@ -75,8 +75,8 @@ def test_a_program_must_pass_with_the_seeds_of_the_teacher_too(tmp_path: Path) -
     assert [mark["name"] for mark in marks if mark["state"] != "passed"] == ["Echo"]
 
 
-@pytest.mark.parametrize("end", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=pytest.mark.release)])
-@pytest.mark.long
+@pytest.mark.parametrize("end", [signal.SIGKILL, signal.SIGINT])
+@pytest.mark.release
 def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
     hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(3)})
     with subprocess.Popen([*GRADE, "11", "class", "--jobs", "1"], cwd=tmp_path) as grader:

@@ -37,7 +37,12 @@ def repair(lab):
 
 
 @pytest.mark.parametrize(
-    ("saved", "is_old"), [(("utf-8-sig", ","), True), (("cp1252", ";"), False), (("utf-16", "\t"), False)]
+    ("saved", "is_old"),
+    [
+        (("utf-8-sig", ","), True),
+        pytest.param(("cp1252", ";"), False, marks=pytest.mark.release),
+        pytest.param(("utf-16", "\t"), False, marks=pytest.mark.long),
+    ],
 )
 def test_her_cells_columns_and_rows_stay_and_new_grades_arrive(lab, saved, is_old):
     rows = rows_of(lab)
@@ -57,6 +62,7 @@ def test_her_cells_columns_and_rows_stay_and_new_grades_arrive(lab, saved, is_ol
     assert not list(lab.parent.glob("grades/*/*.edited"))
 
 
+@pytest.mark.long
 def test_her_entry_wins_over_a_new_grade_and_she_is_told_until_she_settles_it(lab):
     rows = rows_of(lab)
     save(lab, [rows["Zoë"] | {"points": "2.5"}, rows["Cy"]])
@@ -68,6 +74,7 @@ def test_her_entry_wins_over_a_new_grade_and_she_is_told_until_she_settles_it(la
     assert not [remark for remark in grade_class(lab) if "keeps your entry" in remark]
 
 
+@pytest.mark.long
 def test_a_folder_of_late_work_leaves_the_others_their_grades(lab):
     shutil.rmtree(lab.parent / "class")
     hand_in(lab.parent, {"Bob": work_of(lab, "Bob")})
@@ -76,6 +83,7 @@ def test_a_folder_of_late_work_leaves_the_others_their_grades(lab):
     assert "Zoë" in (lab.parent / "grades/index.html").read_text()
 
 
+@pytest.mark.long
 def test_a_name_that_her_encoding_lacks_is_not_lost(lab):
     save(lab, [row | {"note": "schön"} for row in rows_of(lab).values()], "cp1252")
     hand_in(lab.parent, {"李伟": work_of(lab, "李伟")})
@@ -83,6 +91,7 @@ def test_a_name_that_her_encoding_lacks_is_not_lost(lab):
     assert [(row["points"], row["note"]) for row in rows_of(lab).values()][1:] == [("2", "schön"), ("3", "")]
 
 
+@pytest.mark.long
 def test_a_new_check_gets_a_column_in_her_table(lab):
     save(lab, [row | {"note": "seen"} for row in rows_of(lab).values()])
     write_lab(lab.parent, text=LAB + "  - {name: More, points: 4, conditions: [{why: No., run: ping}]}\n")
@@ -96,6 +105,7 @@ def test_a_new_check_gets_a_column_in_her_table(lab):
     ]
 
 
+@pytest.mark.long
 def test_her_edits_of_other_files_stay_until_there_is_news_and_are_then_set_aside(lab):
     files = [lab.parent / "grades" / name for name in ("index.html", "cy/results.json", "zoë/index.html")]
     for file in files:
@@ -109,7 +119,10 @@ def test_her_edits_of_other_files_stay_until_there_is_news_and_are_then_set_asid
     assert sorted(map(str, kept)) == ["cy/results.json", "index.html.edited", "zoë/index.html.edited"]
 
 
-@pytest.mark.parametrize(("name", "title"), [("other", "Pings"), ("lab", "Other")])
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "title"), [("other", "Pings"), pytest.param("lab", "Other", marks=pytest.mark.release)]
+)
 def test_another_lab_is_refused_and_changes_nothing(lab, name, title):
     before = contents(lab.parent / "grades")
     with pytest.raises(AssertionError, match='has the grades of another lab, "Pings": choose another folder'):
@@ -117,6 +130,7 @@ def test_another_lab_is_refused_and_changes_nothing(lab, name, title):
     assert contents(lab.parent / "grades") == before
 
 
+@pytest.mark.long
 def test_a_table_that_cannot_be_merged_is_refused_and_nothing_changes(lab):
     (lab.parent / "grades/grades.csv").write_text("Name,Note\nZoë,1\n")
     before = contents(lab.parent / "grades")
@@ -126,6 +140,7 @@ def test_a_table_that_cannot_be_merged_is_refused_and_nothing_changes(lab):
     assert contents(lab.parent / "grades") == before
 
 
+@pytest.mark.long
 def test_gradescope_gets_no_total_while_a_check_is_undecided(lab):
     results = [
         json.loads((lab.parent / "grades" / name / "results.json").read_text()) for name in ("zoë", "cy")
@@ -133,6 +148,7 @@ def test_gradescope_gets_no_total_while_a_check_is_undecided(lab):
     assert [result.get("score") for result in results] == [2, None]
 
 
+@pytest.mark.long
 def test_an_autograder_replaces_only_an_unedited_one(tmp_path):
     file, path = load(write_lab(tmp_path)), tmp_path / "grader.zip"
     assert [write_autograder(file, [], path) for _ in range(2)] == [None, None]
@@ -142,6 +158,7 @@ def test_an_autograder_replaces_only_an_unedited_one(tmp_path):
         assert "mine" in archive.namelist()
 
 
+@pytest.mark.long
 def test_the_first_submissions_do_not_replace_late_work(lab):
     place = lab.parent
     late = shutil.copytree(place / "class/Zoë", place / "late/Zoë")

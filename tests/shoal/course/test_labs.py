@@ -85,7 +85,7 @@ def test_a_hidden_fault_is_not_listed_logged_or_healed(tmp_path: Path, docker_cl
 
 
 @pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.release
 def test_a_student_finds_a_mistake_in_javascript(tmp_path: Path, node_js: str) -> None:
     with terminal(tmp_path) as type_in:
         said = type_in("shoal lab start 9 --language javascript; cd lab-09-ids; ! shoal lab check")

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 SIM = ("shoal", "sim", str(Path(__file__).parents[3] / "examples" / "partition.yaml"), "--seeds", "4")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_machine_that_dies_loses_no_grade(tmp_path: Path) -> None:
     hand_in(tmp_path, {f"s{number}": answer("11", f"s{number}", "only in memory") for number in range(6)})
     with dask_cluster(tmp_path) as (address, workers):

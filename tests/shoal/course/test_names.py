@@ -34,6 +34,7 @@ def without_name(files):
     return {name: content for name, content in files.items() if name != "student.yaml"}
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_class_with_all_kinds_of_names(tmp_path, jails):
     lab = write_lab(tmp_path)
@@ -62,6 +63,7 @@ def test_a_class_with_all_kinds_of_names(tmp_path, jails):
     }
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_teacher_can_confirm_a_name(tmp_path, jails):
     lab = write_lab(tmp_path)

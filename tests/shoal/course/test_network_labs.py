@@ -46,10 +46,8 @@ def test_a_solution_without_one_line_loses_points(name: str, number: int, docker
     assert any(mark.state == "failed" and mark.points_max for mark in found.marks)
 
 
-@pytest.mark.parametrize(
-    ("name", "option"),
-    by_suite(product(NAMES, ["", "--live"]), long=[("20-ipv6", "")]),
-)
+@pytest.mark.release
+@pytest.mark.parametrize(("name", "option"), list(product(NAMES, ["", "--live"])))
 def test_a_student_types_the_text_and_solves_the_lab(
     name: str, option: str, tmp_path: Path, docker_cli: str, tshark: str
 ) -> None:

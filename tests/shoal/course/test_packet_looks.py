@@ -30,7 +30,7 @@ def look(shell, lab, answer):
     return [shell(f"{enter}{command} || true") for command in commands]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_wrongly_delivered_packet_is_shown(shell):
     assert any("echo reply" in shown and "172.17.0." in shown for shown in look(shell, 2, "alpine sleep 999"))
 

@@ -173,6 +173,7 @@ def test_an_image_that_the_tests_build_again_has_only_her_own_files(tmp_path: Pa
     assert not [path for path, content in contents(tmp_path / "grades").items() if b"made-up" in content]
 
 
+@pytest.mark.release
 def test_mounts_keep_the_tests_apart_from_the_submission(tmp_path: Path) -> None:
     lab = "title: Mount\nsubmission: {tag: app}\ntests: {command: bash check.sh, points: 1}"
     script = b"""set -e
@@ -214,6 +215,7 @@ class Race(unittest.TestCase):
 """
 
 
+@pytest.mark.release
 def test_a_race_with_a_slow_start_does_not_pass(tmp_path: Path) -> None:
     lab = "title: Race\nsubmission: {tag: app}\n"
     lab += "tests: {command: python -m unittest test_race, points: {test_patient: 2, test_hasty: 1}}"
@@ -282,12 +284,14 @@ def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:
     assert not verify(TEMPLATE, 0)
 
 
+@pytest.mark.release
 def test_a_store_that_ignores_the_token_loses_only_the_points_for_partitions(tmp_path: Path) -> None:
     hand_in(tmp_path, {"ada": solution_files(TEMPLATE, 0, wrong_answers(TEMPLATE)["the token is ignored"])})
     found = grade(tmp_path, str(TEMPLATE))["grades"]["ada"]
     assert (points_of(found), " at r" in found["marks"][-1]["seen"]) == ("120", True), found
 
 
+@pytest.mark.release
 def test_a_store_that_serves_nobody_fails(tmp_path: Path) -> None:
     shutil.copytree(TEMPLATE, tmp_path / "lab")
     text = (TEMPLATE / "lab.yaml").read_text().replace("    needs: [test_one_replica]\n", "")

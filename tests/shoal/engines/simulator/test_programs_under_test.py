@@ -25,7 +25,7 @@ def test_a_library_does_only_what_the_documentation_says(name: str, seed: int) -
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", by_suite(BUGS, long=["acknowledged-early", "not-synced"]))
+@pytest.mark.parametrize("name", by_suite(BUGS, long=["acknowledged-early"]))
 def test_a_planted_bug_is_found_and_replayed(name: str) -> None:
     bug = BUGS[name]
     seed = bug.find()
