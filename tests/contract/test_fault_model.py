@@ -83,6 +83,7 @@ def test_it_finds_a_host_that_restarts_with_another_mac(jails, monkeypatch: pyte
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_it_finds_a_cut_off_host_that_keeps_its_peers(jails, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PeerReachability, "suspect", lambda *_: None)
     assert "bee gets 3 addresses for tasks.all instead of 1" in disagreements("simulator", [UNPLUGGED])

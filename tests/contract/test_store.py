@@ -178,6 +178,7 @@ async def test_a_lease_takes_its_keys_along_when_it_ends(bench: Bench) -> None:
         await put(bench.store, "leased", b"", lease)
 
 
+@pytest.mark.long
 async def test_a_lease_that_is_renewed_lives_on(bench: Bench) -> None:
     lease = await bench.store.grant(bench.shortest_ttl_s)
     await put(bench.store, "leased", b"", lease)

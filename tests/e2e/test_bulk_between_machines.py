@@ -29,6 +29,7 @@ with socket.create_connection(("far", 80)) as connection:
 TRANSFER = f"docker exec near python -c {shlex.quote(CLIENT)}"
 
 
+@pytest.mark.release
 def test_a_transfer_is_joined_and_faults_count_its_packets(needs_root):
     with two_machines() as terminal:
         terminal.run("on 1 network create -d overlay --attachable app")

@@ -61,11 +61,11 @@ def test_the_demo_sends_nothing(tmp_path_factory: pytest.TempPathFactory, namesp
     assert [detail for detail in ("ping statistics", "valid_lft", "ARP who has") if detail in said] == []
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("program", "package"),
     [("nginx", "nginx"), pytest.param("busybox", "busybox-static", marks=pytest.mark.release)],
 )
+@pytest.mark.release
 def test_it_names_a_missing_package_and_downloads_nothing(
     program: str, package: str, tmp_path_factory: pytest.TempPathFactory, namespaces: None
 ) -> None:

@@ -100,6 +100,7 @@ def bytes_towards_us():
     )
 
 
+@pytest.mark.long
 def test_status_shows_the_sites_and_both_directions_of_their_link(up):
     lines = [" ".join(line.split()) for line in ask("status").splitlines()]
     assert "eu node-1, node-2, etcd, your machine" in lines
@@ -111,6 +112,7 @@ def test_the_shell_is_as_far_from_a_host_as_its_site(up):
     assert up.round_trip_from_shell_s(2) < 0.06 <= up.round_trip_from_shell_s(3) < 0.12
 
 
+@pytest.mark.long
 def test_the_processes_of_all_hosts_share_one_link(up):
     size, before, begun = 400_000, bytes_towards_us(), time.monotonic()
     with ThreadPoolExecutor(4) as pool:

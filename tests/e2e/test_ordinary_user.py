@@ -153,6 +153,7 @@ def test_she_builds_a_network_by_hand_on_a_bridge_of_docker(sh):
     sh(f"docker run --privileged --network host host sh -ec '{script}' $(docker exec target hostname -i)")
 
 
+@pytest.mark.long
 def test_the_user_of_an_image_reads_her_key_in_a_read_only_mount(sh):
     sh("mkdir -p keys/tls; (umask 077; echo opened >keys/tls/key)")
     assert sh("docker run --rm -v $PWD/keys/tls/key:/key:ro app cat /key") == "opened"

@@ -56,6 +56,7 @@ def traced_ms(told):
     return float(re.search(r": (?:answered|refused), ([\d.]+) ms", told)[1])
 
 
+@pytest.mark.long
 def test_a_traced_connection_is_answered_after_one_round_trip(user, tmp_path):
     user(f"shoal up -d --simulated --sites {write_sites(tmp_path, 'a.yaml')}; {CONTAINERS}; shoal wait 1s")
     round_trip_ms(user)
@@ -76,7 +77,7 @@ def test_a_trace_from_the_machine_includes_its_link(user, tmp_path):
     assert expected_ms - 5 <= traced_ms(told) < expected_ms + 90
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_live_cluster_changes_its_sites_only_while_it_is_stopped(user, tmp_path):
     more = write_sites(tmp_path, "more.yaml", "{eu: 1, us: 2}", "round_trip: 200ms")
     user(f"shoal up -d --sites {write_sites(tmp_path, 'a.yaml')}; {CONTAINERS}")

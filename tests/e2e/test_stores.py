@@ -87,6 +87,7 @@ def test_a_server_beside_its_volume_survives_a_stop_but_not_a_new_container(shoa
     assert result["summary"][1] == "The data of db lie in /tmp, outside every named volume: mount one there."
 
 
+@pytest.mark.long
 def test_a_server_outside_its_data_folder_does_not_pass(shoal, fuse):
     services = {"db": {"image": "redis", "command": f"redis-server --dir /tmp {DURABLE}"}}
     scenario = {"data": {"db": "/data"}, "traffic": sets_from("db"), "lasts": "300ms"}
@@ -218,7 +219,7 @@ def test_a_failed_set_up_ends_the_search_with_the_log_of_the_server(shoal):
     assert "--accept" not in done.stdout
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_project_without_a_store_is_sent_to_shoal_try(shoal, tmp_path):
     done = shoal(
         "play",

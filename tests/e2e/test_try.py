@@ -161,6 +161,7 @@ def test_a_bad_row_is_found_and_played_again(user):
         pytest.param("lindex jobs 0", "lmove jobs done left right", "unaffected", marks=pytest.mark.release),
     ],
 )
+@pytest.mark.release
 def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
     need_command("redis-cli", "redis-tools")
     (user.folder / "compose.override.yaml").unlink()

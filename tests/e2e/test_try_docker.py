@@ -201,8 +201,8 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
     )
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(("bug", "expected"), [pytest.param("", [], marks=pytest.mark.release), WITH_BUG])
+@pytest.mark.release
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
     script = f"""
@@ -326,7 +326,6 @@ def test_a_service_can_need_what_the_script_prepares(project):
     assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     "way",
     [
@@ -335,6 +334,7 @@ def test_a_service_can_need_what_the_script_prepares(project):
     ],
     ids=["mount", "build"],
 )
+@pytest.mark.release
 def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
     (project.folder / "Dockerfile").write_text("FROM alpine:built-in\nCOPY made /made")
     (project.folder / "made").write_text("stale")

@@ -56,6 +56,7 @@ def seen(project):  # noqa: F811
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.release
 def test_each_command_keeps_and_loses_what_it_does_on_docker(seen):
     commands = {
         "up -d": "memory /anonymous /named /tmp",

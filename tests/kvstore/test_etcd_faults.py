@@ -47,6 +47,7 @@ def put(key: str, value: bytes = b"") -> Transaction:
 # -- away -----------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 async def test_with_nobody_listening_every_operation_is_unavailable() -> None:
     (port,) = free_ports(1)
     store = EtcdStore([f"127.0.0.1:{port}"], call_timeout_s=CALL_TIMEOUT_S)
@@ -111,6 +112,7 @@ async def test_a_call_succeeds_soon_after_etcd_is_back(etcd: EtcdProcess, store:
 # -- frozen ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 async def test_a_change_that_was_sent_and_not_answered_is_unknown(
     etcd: EtcdProcess, store: EtcdStore
 ) -> None:
@@ -157,6 +159,7 @@ async def test_closing_under_a_change_leaves_it_unknown(etcd: EtcdProcess, store
         await read
 
 
+@pytest.mark.long
 async def test_a_frozen_etcd_is_noticed_by_a_watch(etcd: EtcdProcess, store: EtcdStore) -> None:
     revision = (await store.commit(put("a"))).revision
     async with store.watch("a", revision + 1) as batches:
@@ -177,6 +180,7 @@ async def test_a_frozen_etcd_is_noticed_by_a_watch(etcd: EtcdProcess, store: Etc
         assert (await anext(batches)).revision == later
 
 
+@pytest.mark.long
 async def test_an_etcd_that_dies_as_a_quiet_watch_asks_for_a_word_is_no_bug(
     etcd: EtcdProcess, store: EtcdStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -93,6 +93,7 @@ async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_t
     assert False in states, "the follower noticed that etcd was away"
 
 
+@pytest.mark.long
 async def test_a_change_that_etcd_does_not_answer_is_reported_as_unknown(etcd: EtcdProcess) -> None:
     store = EtcdStore((etcd.member.client_endpoint,), call_timeout_s=1.0)
     try:

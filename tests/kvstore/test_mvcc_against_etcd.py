@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -175,6 +176,7 @@ class Play:
 @given(
     story=st.lists(steps, min_size=1, max_size=25), prefix=st.sampled_from(PREFIXES), back=st.integers(0, 6)
 )
+@pytest.mark.long
 def test_a_story_is_the_same_on_etcd(
     shared_etcd: EtcdProcess, story: list[Step], prefix: str, back: int
 ) -> None:

@@ -26,6 +26,7 @@ def _quiet(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
     pytester.makeini("[pytest]\nasyncio_default_fixture_loop_scope = function")
 
 
+@pytest.mark.long
 def test_a_failure_has_its_seed_its_story_and_its_command(pytester: pytest.Pytester) -> None:
     file = pytester.makepyfile(ONE_SEED_FAILS)
     told = pytester.runpytest("--seeds", "3-5", "--strict-markers")
@@ -258,6 +259,7 @@ def test_a_parameter_or_a_fixture_named_swarm_seed_is_the_users(pytester):
 
 
 @pytest.mark.parametrize("then", ["Verdict((Finding('stale value', 'old', 0),))", "False"])
+@pytest.mark.long
 def test_an_undecided_verdict_hides_no_later_failure_of_its_assert(pytester, then):
     pytester.makepyfile(f"""
         import contextlib, pytest
@@ -278,6 +280,7 @@ def test_an_undecided_verdict_hides_no_later_failure_of_its_assert(pytester, the
     pytester.runpytest_subprocess().assert_outcomes(failed=2, errors=1)
 
 
+@pytest.mark.long
 def test_a_failed_assert_is_undecided_only_if_its_false_value_is_an_undecided_verdict(pytester):
     undecided = ["unknown", "result.verdict, 'why'", "judge()", "[unknown][0]", "Verdict() and judge()"]
     undecided += ["lost or unknown", "(\n        judge()\n    ), 'why'"]

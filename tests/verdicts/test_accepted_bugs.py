@@ -19,6 +19,7 @@ FUNCTIONS = {"w": "write", "r": "read", "a": "add", "p": "append", "e": "enqueue
 
 
 @pytest.mark.parametrize("first", range(len(BUGS)), ids=[*BUGS])
+@pytest.mark.long
 def test_generated_histories(first):
     for case in map(drawn, range(first, 12 * len(BUGS), len(BUGS))):
         assert [trial.what for trial in trials(case) if trial.is_broken] == [], case

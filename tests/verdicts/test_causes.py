@@ -16,6 +16,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize("seed", [0, *for_releases(range(1, 5))])
 @pytest.mark.parametrize("behaviour", one_in(2, WITH_CAUSE + WITHOUT_CAUSE))
+@pytest.mark.long
 def test_runs_with_fewer_faults_name_the_planted_fault_and_no_other(behaviour, seed):
     assert PlantedStore(behaviour, seed).named_by_runs() == ("right" if behaviour in WITH_CAUSE else "none")
 

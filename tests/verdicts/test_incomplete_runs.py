@@ -115,6 +115,7 @@ TESTS = {
 
 
 @pytest.mark.parametrize("name", one_in(2, TESTS))
+@pytest.mark.long
 def test_pytest_has_the_verdict_of_a_scenario(name, tmp_path, monkeypatch):
     (tmp_path / "files").mkdir()
     monkeypatch.chdir(tmp_path / "files")

@@ -60,16 +60,19 @@ def test_a_generated_run_has_a_true_verdict(seed):
         "a kill cuts a restart short",
     ],
 )
+@pytest.mark.long
 def test_the_verdict_is_about_the_store(case, word, said):
     checked_case = checked(case)
     assert (checked_case.word, said in checked_case.said) == (word, True), checked_case.said
 
 
+@pytest.mark.long
 def test_a_grant_to_a_client_that_may_hold_the_lock_explains_nothing_later():
     kill = {"at": "1.34s", "do": "kill", "container": "db", "for": "0.58s"}
     assert checked(Case(1780, "lock", "loses", "json", (kill,), start_s=0.5, leader="rw")).word == "failed"
 
 
+@pytest.mark.long
 def test_a_leader_that_appears_just_before_the_final_read_counts():
     case = Case(2487, "set", "deposed leader", "status", leader="true", reads=0, stall=("node-1", 0.0236, 20))
     cut = {"at": "1.92s", "do": "partition", "groups": [["node-1"], ["node-2"]], "for": "0.75s"}
@@ -110,6 +113,7 @@ def test_the_properties_find_a_fault_of_shoal(case, target, planted, monkeypatch
     assert checked(case).wrong
 
 
+@pytest.mark.long
 def test_a_busy_machine_explains_what_is_late_but_no_lost_write(monkeypatch):
     monkeypatch.setattr("shoal.engines.simulator.testbed.SimulatedTestbed.load", lambda _: 24.0)
     late = checked(

@@ -114,6 +114,7 @@ def test_a_workload_without_answers_on_a_busy_machine_has_not_survived_the_fault
 @pytest.mark.parametrize(
     ("matched", "at", "word"), [(1, 5, "passed"), (0, 5, "undecided"), (1, 999, "undecided")]
 )
+@pytest.mark.long
 def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(matched, at, word):
     result = play(parse(PAIR + HANGING_SET)).result
     starved = replace(result.faults[0], is_drawn=True)

@@ -26,6 +26,7 @@ both = pytest.mark.parametrize(
 
 
 @both
+@pytest.mark.long
 def test_a_scenario(luck, differs, tmp_path, jails):
     (tmp_path / "app").mkdir()
     (tmp_path / "app/main.py").write_text(f"{luck}\nprint('same')\nprint('luck', luck)\nprint('PANIC')")
@@ -55,6 +56,7 @@ def test_a_grade(luck, differs):
 
 
 @both
+@pytest.mark.long
 def test_a_test(luck, differs, tmp_path):
     source = FOLLOWS if differs else "luck = str(swarm.random.random())"  # the test itself has no shim
     test = f"def test_it(swarm): {source}; swarm.run('app', 'echo', luck); swarm.sleep(1); assert 0"

@@ -95,11 +95,13 @@ CASES = {
 
 
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.long
 def test_a_scenario(name):
     assert_verdict(*CASES[name])
 
 
 @pytest.mark.parametrize(("closes", "word"), [(True, "passed"), (False, "failed")])
+@pytest.mark.long
 def test_a_script_may_break_its_traffic_with_a_command(closes, word):
     found = "passed"
     try:

@@ -47,6 +47,7 @@ MORE_SCRIPTS = [
 @pytest.mark.parametrize(
     ("script", "code"), [*SCRIPTS, *(pytest.param(*case, marks=pytest.mark.long) for case in MORE_SCRIPTS)]
 )
+@pytest.mark.long
 def test_an_unread_failure_sets_the_exit_code_after_a_normal_shutdown(script, code, tmp_path):
     command = [sys.executable, "-c", CLEANS_UP + LOSES + script]
     done = subprocess.run(

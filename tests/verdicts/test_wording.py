@@ -51,6 +51,7 @@ def test_only_the_cause_tells_failures_apart(kind):
     assert len(set(map(signature, findings))) == 2
 
 
+@pytest.mark.long
 def test_the_exit_code_of_a_step_decides_blame_and_group():
     groups = set()
     for code, word in (1, "undecided"), (139, "failed"):

@@ -34,6 +34,7 @@ http.server.HTTPServer(("", 80), Handler).serve_forever()
     ],
     ids=["a rate limit", "every other fails", "no request passes the limit", "it leaves silently"],
 )
+@pytest.mark.long
 def test_the_answers_of_a_server_after_a_fault(status, word, jails):
     fields = json.loads(system("", KILL_DB | {"for": "3s"}, restart="no", traffic=[FETCH], lasts="8s"))
     command = ["python", "-c", PYTHON_SERVER.format(status=status)]

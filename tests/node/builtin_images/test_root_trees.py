@@ -99,6 +99,7 @@ def run(tree: MountableRootFileSystem, folder: Path, script: str) -> str:
 
 
 @pytest.mark.parametrize("image", one_in(3, catalogue.built_in_image_names()))
+@pytest.mark.long
 async def test_every_image_says_that_it_is_not_the_original(image: str, cache: Path, folder: Path) -> None:
     said = run(await tree_of(image, cache), folder, ". /etc/os-release; echo $PRETTY_NAME")
     assert said == f"Shoal's own small image {image}\n"

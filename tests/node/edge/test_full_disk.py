@@ -68,6 +68,7 @@ def refusal(place: Place) -> EngineApiError:
     raise AssertionError("the disk is full, and everything is kept")
 
 
+@pytest.mark.long
 def test_what_runs_goes_on_what_would_be_kept_is_refused_and_room_is_all_it_takes(place: Place) -> None:
     engine = place.engine
     engine.request_json("POST", "/networks/create", {"Name": "app"})

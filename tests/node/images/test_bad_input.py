@@ -68,7 +68,7 @@ def test_a_bad_layer_is_refused(sh: Terminal, layer: bytes, words: str) -> None:
     assert words in refused(sh, FaultyRegistry(image([layer])))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_million_files_are_refused(sh: Terminal) -> None:
     thousand = gzip.compress(entry("device", type=tarfile.CHRTYPE)[0].tobuf() * 1000)  # none is written
     assert f"more than {FILES_MAX} files" in refused(

@@ -91,6 +91,7 @@ def test_nothing_that_stands_in_the_store_breaks_a_node() -> None:
     assert not [each for each in world.log.events if each.event == "node.bug"]
 
 
+@pytest.mark.long
 def test_nothing_that_stands_in_the_store_breaks_the_services_of_a_swarm() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "app")

@@ -106,6 +106,7 @@ def test_it_says_why_traffic_is_slow(monkeypatch, reason, is_wsl, words):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_it_says_that_a_kernel_without_nat_makes_services_slow(namespaces):
     need_command("nft", "nftables")
     check = (
@@ -150,6 +151,7 @@ def test_a_guest_kernel_is_promised_only_if_its_source_can_be_had(
     assert (result.level, words in result.text) == (level, True), result.text
 
 
+@pytest.mark.long
 def test_it_downloads_no_program_of_an_image_if_the_internet_is_off(machine, monkeypatch):
     monkeypatch.setenv("SHOAL_NODE_INTERNET", "false")
     monkeypatch.setattr(doctor, "IMAGES_CACHE", machine / "images")

@@ -53,6 +53,7 @@ def assert_files_say(word):
         pytest.param("play fails.yaml", id="play", marks=[pytest.mark.long, pytest.mark.ignores_load]),
     ],
 )
+@pytest.mark.long
 def test_a_search_keeps_its_failure_after_a_signal(command, number, send, jails):
     words = f"shoal {command} --budget 2m --keep-going --json {FILES}".split()
     pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}

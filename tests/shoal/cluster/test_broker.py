@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.events import command
@@ -10,6 +11,7 @@ from shoal.node.model.telemetry import topic
 from tests.support.real_broker import first, running_broker, subscribed
 
 
+@pytest.mark.long
 async def test_who_comes_later_hears_nothing_that_only_others_have_subscribed_to(tmp_path: Path) -> None:
     async with (
         running_broker("amqtt", tmp_path) as broker,
@@ -22,6 +24,7 @@ async def test_who_comes_later_hears_nothing_that_only_others_have_subscribed_to
             assert await first(other, "") == b"news"
 
 
+@pytest.mark.long
 async def test_shoal_events_says_once_that_it_skips_the_messages_of_a_newer_shoal(tmp_path):
     async with running_broker("amqtt", tmp_path) as broker, subscribed(broker.address, "other") as client:
         for node in ("node-1", "node-2"):

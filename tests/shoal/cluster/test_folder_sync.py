@@ -96,6 +96,7 @@ def test_a_single_file_keeps_its_inode_in_the_copy(run):
 
 
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.long
 def test_tests_and_services_see_one_folder_as_long_as_services_spare_old_files(run, seed):
     rng, hers = random.Random(seed), {"a/old": "1", "b/old": "2"}
     real, copy = run.start(hers)
@@ -195,6 +196,7 @@ def test_a_symlink_of_a_container_leads_shoal_nowhere(run):
     assert (files_of(outside), files_of(real)) == ({"file": "mine"}, {"sub/file": "2", "sub/new": "3"})
 
 
+@pytest.mark.long
 def test_a_killed_shoal_leaves_her_files_and_the_new_ones(run):
     write(run.real, {"rows": "mine"})
     program = f"""

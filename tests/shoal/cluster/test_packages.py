@@ -76,6 +76,7 @@ def test_the_tools_for_the_kernel_have_the_names_of_the_distribution(family, nam
     assert names in install_command("libc6-dev", "xz-utils", system=LinuxDistribution(family))
 
 
+@pytest.mark.long
 def test_every_advised_package_has_its_names():
     root = Path(__file__).parents[3]
     source = "".join(file.read_text() for top in ("shoal", "node") for file in (root / top).rglob("*.py"))

@@ -77,6 +77,7 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
     ("lab", "installed"),
     one_in(2, [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})]),
 )
+@pytest.mark.long
 def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path: Path) -> None:
     write_autograder(load(find(lab)), (), tmp_path / "grader.zip")
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:
@@ -98,6 +99,7 @@ def test_a_lab_with_real_programs_gets_a_sound_etcd(files: dict[str, str], tmp_p
     assert is_free_of_data_loss_bugs(parse_version(version))
 
 
+@pytest.mark.long
 def test_a_lab_takes_its_rules_along(tmp_path: Path) -> None:
     write_autograder(load(find("18")), (), tmp_path / "grader.zip")
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:

@@ -160,5 +160,6 @@ def test_a_mistake_in_these_keys_is_told(right, wrong, error):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_heartbeat_that_waited_in_a_frozen_node_costs_no_point(tmp_path):
     assert mark_in("long-absences", "12", (), tmp_path, seed=99).state == "passed"

@@ -138,7 +138,7 @@ def test_without_jails_nothing_is_graded_unless_it_is_trusted(
     assert "1 of 1 submissions have all 4 points" in trusted.stdout, trusted.stderr
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_autograder_writes_its_results_where_gradescope_reads_them(tmp_path: Path) -> None:
     subprocess.run([*GRADE, "9", "--autograder", "grader.zip"], cwd=tmp_path, check=True)
     with zipfile.ZipFile(tmp_path / "grader.zip") as archive:

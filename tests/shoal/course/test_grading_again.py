@@ -83,7 +83,7 @@ def test_a_folder_of_late_work_leaves_the_others_their_grades(lab):
     assert "Zoë" in (lab.parent / "grades/index.html").read_text()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_name_that_her_encoding_lacks_is_not_lost(lab):
     save(lab, [row | {"note": "schön"} for row in rows_of(lab).values()], "cp1252")
     hand_in(lab.parent, {"李伟": work_of(lab, "李伟")})
@@ -91,7 +91,7 @@ def test_a_name_that_her_encoding_lacks_is_not_lost(lab):
     assert [(row["points"], row["note"]) for row in rows_of(lab).values()][1:] == [("2", "schön"), ("3", "")]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_new_check_gets_a_column_in_her_table(lab):
     save(lab, [row | {"note": "seen"} for row in rows_of(lab).values()])
     write_lab(lab.parent, text=LAB + "  - {name: More, points: 4, conditions: [{why: No., run: ping}]}\n")

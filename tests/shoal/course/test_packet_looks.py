@@ -35,11 +35,12 @@ def test_the_wrongly_delivered_packet_is_shown(shell):
     assert any("echo reply" in shown and "172.17.0." in shown for shown in look(shell, 2, "alpine sleep 999"))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_lost_packet_of_a_container_of_the_check_is_shown(shell):
     assert any("192.168.65.2" in shown and "RST" in shown for shown in look(shell, 3, "nginx"))
 
 
+@pytest.mark.long
 def test_the_folder_of_a_student_cannot_aim_commands_at_a_cluster_of_the_teacher(shell):
     shell("shoal up -d --simulated --name thesis; mkdir handed-in")
     shell("echo 'cluster: thesis' >handed-in/student.yaml")

@@ -51,6 +51,7 @@ def output_of(command):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_failure_has_its_rule_its_faults_and_a_command_that_replays_it(hand_in):
     hand_in(REPLY, SAVE)
     told = output_of("lab check")

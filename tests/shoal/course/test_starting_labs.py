@@ -55,7 +55,7 @@ def test_a_cluster_with_her_work_stays(tmp_path, docker_cli):
 
 
 @pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.release
 def test_the_checks_restart_nothing_in_her_live_cluster(tmp_path, docker_cli):
     script = solution_files(find("2"), derive_student_seed("Ada", "02-bridge"))["answer.sh"].decode()
     (tmp_path / "right.sh").write_text(script)

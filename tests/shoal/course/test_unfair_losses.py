@@ -117,6 +117,7 @@ def test_containers_refuse_what_they_cannot_apply(run):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_of_answer", [True, False])
+@pytest.mark.long
 def test_a_dropped_option_leaves_a_check_open_only_if_it_is_the_checks(monkeypatch, docker_cli, is_of_answer):
     check, evaluate = cluster_checks.check_condition_on_cluster, cluster_checks._evaluate_condition
     gaps = (

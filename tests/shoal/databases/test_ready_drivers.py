@@ -154,6 +154,7 @@ def test_etcd_needs_no_password_while_authentication_is_off(tmp_path):
         assert not session.has_store("s")
 
 
+@pytest.mark.release
 def test_an_idle_session_of_zookeeper_stays_open(tmp_path):
     settings = f"dataDir=data clientPortAddress={HOST} clientPort=PORT tickTime=200 admin.enableServer=false"
     java = need_command("java", "default-jre-headless"), "-cp", CLUSTERS["zookeeper"].folder() / "*"

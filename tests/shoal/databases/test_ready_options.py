@@ -47,6 +47,7 @@ def test_the_simulator_names_the_engine_that_has_ready_clients():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_check_suggests_a_client_for_each_untested_server(tmp_path):
     (tmp_path / "compose.yaml").write_text("""
         services:

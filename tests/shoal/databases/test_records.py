@@ -58,6 +58,7 @@ def test_a_compose_file_and_a_running_container_show_the_same_server(system):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_each_user_of_records_picks_up_new_ones():
     arguments = ["-c", "tests/pytest.ini", "--rootdir", ".", "--assert=plain", str(DROPPED_IN / "users.py")]
     ran = python_with_records(DROPPED_IN, f"import pytest\nraise SystemExit(pytest.main({arguments}))")

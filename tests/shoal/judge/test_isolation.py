@@ -53,6 +53,7 @@ def test_a_finding_is_the_shortest_cycle_in_sentences():
 
 
 @pytest.mark.parametrize("seeds", [range(1000), pytest.param(range(1000, 50_000), marks=pytest.mark.release)])
+@pytest.mark.long
 def test_it_agrees_with_a_search_through_all_orders(seeds):
     wrong, counts = compared(seeds)
     assert wrong == []

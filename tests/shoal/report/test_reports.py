@@ -258,6 +258,7 @@ def test_the_command_writes_them(tmp_path: Path) -> None:
     assert f"Next: shoal sim {file} --seed 0\n" in table.stderr, "one that fails"
 
 
+@pytest.mark.long
 def test_reachability_that_was_not_pinged_has_no_recovery_time(tmp_path):
     (file := tmp_path / "overlap.yaml").write_text(
         "title: x\nnetworks: {app: {}}\n"

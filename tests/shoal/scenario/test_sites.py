@@ -205,6 +205,7 @@ timeline: [{{at: 0s, do: expect, from: in-eu, to: in-us, throughput: 500000}}]""
 
 
 @pytest.mark.parametrize("seed", [*sampled((3, 4, 5), "5"), *for_releases((0, 1, 2, *range(6, 20)))])
+@pytest.mark.long
 def test_the_swarm_survives_random_faults_across_far_sites(seed):
     text = f"""{THREE}etcd_site: {("asia", "eu", "us")[seed % 3]}
 services: {{web: {{image: nginx, replicas: 4, network: app}}}}
@@ -243,6 +244,7 @@ def test_far_managers_get_their_turn_beside_a_near_one():
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("docker_cli")
+@pytest.mark.long
 def test_a_lab_has_sites_and_cuts_them(tmp_path):
     (tmp_path / "t.csv").write_text(",us\neu,80\n")
     (tmp_path / "lab.yaml").write_text("""

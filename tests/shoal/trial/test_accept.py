@@ -79,6 +79,7 @@ class NeedsCache(Web):
         ),
     ],
 )
+@pytest.mark.long
 def test_the_bugs_of_one_service_have_different_ids(project, experiment, found):
     assert found in exact_ids_of(project.tried(experiment))
 
@@ -94,6 +95,7 @@ def test_the_bugs_of_one_service_have_different_ids(project, experiment, found):
         ({"keeps_address": True}, "db: new address", "undecided"),
     ],
 )
+@pytest.mark.long
 def test_an_accepted_breakage_passes_alone_and_hides_no_other(habits, experiment, word):
     project = jobs(
         worker(keeps_after=(ConnectionResetError,), **habits), hosts=4 if "host" in experiment else 1
@@ -125,6 +127,7 @@ class Leaking(Web):
             raise
 
 
+@pytest.mark.long
 def test_an_accepted_breakage_does_not_excuse_one_in_another_request():
     def failing(leaks, accepted=()):
         result = notes(Leaking.service(leaks=leaks)).tried("*lose each*", accepted=accepted)
@@ -137,6 +140,7 @@ def test_an_accepted_breakage_does_not_excuse_one_in_another_request():
     assert failing(["post", "get"]) == (post, get)
 
 
+@pytest.mark.long
 def test_the_ids_of_the_first_run_accept_a_breakage_that_many_faults_set_off():
     first = notes(wedging()).tried()
     ids = tuple(seen.id for seen in (*first.findings, *first.unexplained))

@@ -61,6 +61,7 @@ def test_a_control_names_the_cause_of_a_wrong_count(project, experiment, found):
     assert exact_ids_of(project.tried(experiment)) == found
 
 
+@pytest.mark.long
 def test_the_jobs_of_earlier_experiments_do_not_pass_for_a_lost_job():
     project = working(("read", "fail"), ("add", STOPS), back_off_s=18, protocol="sql")
     experiments = "store: kill", "worker -> db: lose * LREM", "worker -> store: lose each *"
@@ -153,6 +154,7 @@ def test_harm_that_shows_only_once_does_not_pass():
     assert len(unexplained_of(notes(WrongOnce.service()).tried("*each RPUSH"))) == 1
 
 
+@pytest.mark.long
 def test_a_later_finding_explains_the_harm_of_an_earlier_experiment():
     project = working(("add", SKIPS), protocol="http")
     result = project.tried("store: kill", "*hold reply to POST /add", "*unanswered", "*each POST /add")
@@ -197,6 +199,7 @@ def test_a_worker_whose_writes_cannot_be_counted_leaves_a_gap():
         (Daemon(0, None, "on-failure"), ["crash:mailer@exit-0:db"]),
     ],
 )
+@pytest.mark.long
 def test_a_daemon_that_exits_with_code_0_is_no_job(daemon, found):
     assert set(found) <= set(exact_ids_of(Project((("daemon", daemon),)).tried("db: kill")))
 
@@ -222,6 +225,7 @@ def test_a_job_that_its_restart_policy_repeats_may_run_out_of_work():
 
 
 @pytest.mark.parametrize("duration_s", [12, 40])
+@pytest.mark.long
 def test_a_job_of_any_duration_may_finish(duration_s):
     result = Project((("batch", Batch(duration_s, 0)),)).tried("*hold*", "*lose*", "db: *")
     assert ids_of(result) == ["no-restart-policy:report"]
@@ -252,14 +256,15 @@ def test_a_lock_whose_release_is_swallowed_is_an_error():
 
 
 @pytest.mark.parametrize("seed", sampled([*range(1, 21), 80, 483], "7", "8"))
+@pytest.mark.long
 def test_a_generated_project_gets_its_true_verdict(seed):
     (checked,) = check_project(seed)
     is_wrong = checked.truth == "wrong"
     assert (checked.word != "passed", checked.is_named) == (is_wrong, is_wrong), checked.description
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("seed", [1, *for_releases([2, 3])])
+@pytest.mark.release
 def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
     checks = check_pair(seed)
     assert [checked.word for checked in checks] == ["passed", "failed", "failed"], checks
@@ -290,6 +295,7 @@ async def count_beside_nonce(connect):
     assert await request(connect, "GET", name) // 10**9 == 1
 
 
+@pytest.mark.long
 def test_an_answer_without_the_reply_that_it_needs_is_not_only_slow():
     result = notes(RacingWithNonce.service(), count_beside_nonce).tried("*hold reply to LLEN")
     assert unexplained_of(result) == [GUESS]
@@ -301,6 +307,7 @@ def test_a_delay_does_not_excuse_a_wrong_answer(web, experiment):
 
 
 @pytest.mark.parametrize(("reaction", "found"), [(SKIPS, ["false-success:web:store"]), (STARTS_AGAIN, [])])
+@pytest.mark.long
 def test_the_next_unread_call_of_a_request_does_not_pass_for_its_lost_write(reaction, found):
     project = serving(("add", reaction), ("tidy", "fail"), protocol="unread")
     assert ids_of(project.tried("*call once")) == found

@@ -163,6 +163,7 @@ def fetching_worker(verb, *, looks_again, work_s=0.0, acknowledges_after_s=0.0):
 
 
 @pytest.mark.parametrize("verb", ["BLMOVE", "LMOVE"])
+@pytest.mark.long
 def test_a_job_whose_worker_never_hears_of_it_does_not_pass(verb):
     result = jobs(fetching_worker(verb, looks_again=False)).tried("*lose the job*")
     assert unexplained_of(result) == [f"unexplained:worker:db:{verb}@background:missing-write"]
@@ -255,6 +256,7 @@ def test_a_periodic_task_that_dies_unnoticed_leaves_the_run_undecided():
     ]
 
 
+@pytest.mark.long
 def test_slow_tests_do_not_outlast_a_lock_that_is_held_too_long():
     result = Project((("lock", Lock(28)),), runner="pytest").tried("*lose reply to SET")
     assert ids_of(result) == ["lasting-damage:web"]

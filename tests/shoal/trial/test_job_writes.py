@@ -85,6 +85,7 @@ def test_a_job_of_scripts_may_be_late():
 @pytest.mark.parametrize(
     ("after_error", "effect"), [(forget, "missing-write"), (store_elsewhere, "wrong-result")]
 )
+@pytest.mark.long
 def test_neither_other_scripts_nor_polls_pass_for_the_result_of_a_job(after_error, effect):
     result = scripted_queue(after_error).tried("worker*reply to EVALSHA")
     assert unexplained_of(result) == [f"unexplained:worker:db:EVALSHA@background:{effect}"]

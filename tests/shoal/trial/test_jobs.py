@@ -31,6 +31,7 @@ JOBS = "worker: kill during a job", "*kill the worker after *"
         (worker(redelivers_after_s=math.inf, work_s=0), ["lost-job:worker:db"]),
     ],
 )
+@pytest.mark.long
 def test_a_worker_is_killed_before_and_after_each_write(service, found):
     assert ids_of(jobs(service).tried(*JOBS)) == found
 
@@ -89,6 +90,7 @@ def guarded(*claim, skips):
         (guarded("EX", 20, skips=False), []),
     ],
 )
+@pytest.mark.long
 def test_a_claim_without_an_expiry_loses_the_job(service, found):
     assert ids_of(jobs(service).tried(JOBS[0], "*kill the worker after SET")) == found
 
@@ -155,6 +157,7 @@ def test_a_worker_retries_its_write(write, found):
     assert ids_of(result) == found
 
 
+@pytest.mark.long
 def test_a_workers_lock_without_an_expiry_is_lasting_damage():
     async def program(process, volume):
         db = Client(process)
@@ -168,6 +171,7 @@ def test_a_workers_lock_without_an_expiry_is_lasting_damage():
     assert ids_of(jobs(Service(program)).tried("*lose reply to SET")) == ["lasting-damage:worker"]
 
 
+@pytest.mark.long
 def test_a_worker_that_takes_no_job_after_its_kill_is_broken_and_has_not_lost_one():
     async def program(process, volume):
         if await Client(process)("LINDEX", "taken") and not volume:

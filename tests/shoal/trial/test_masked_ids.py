@@ -50,6 +50,7 @@ class RetriesAndGuesses(Web):
         return 0
 
 
+@pytest.mark.long
 def test_a_secret_in_a_path_and_in_the_output_is_in_no_report():
     async def tests(connect):
         path = f"{TOKEN}/{new_name()}"

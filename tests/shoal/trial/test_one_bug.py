@@ -33,6 +33,7 @@ def looping(turns, *, loop_attempts, payment_attempts):
         (2, 2, 1, [RETRY, f"{RETRY}:2"]),  # two writes may as well be a debit and a credit
     ],
 )
+@pytest.mark.long
 def test_a_loop_is_one_place_and_the_write_after_it_another(turns, loop_attempts, payment_attempts, found):
     project = looping(turns, loop_attempts=loop_attempts, payment_attempts=payment_attempts)
     assert exact_ids_of(project.tried("*lose reply to*")) == found

@@ -66,6 +66,7 @@ def test_each_phase_of_each_test_is_timed(run):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_script_goes_on_after_a_session_without_a_selected_test(run):
     timeline = run(f"{PYTEST} test_b.py; {PYTEST} test_a.py", ONE).timeline
     assert [test.name for test in timeline.tests] == [ONE]
@@ -80,6 +81,7 @@ def test_a_command_that_does_not_load_the_plugin_works_as_before(run, line):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_tests_of_xdist_run_one_after_the_other_and_can_be_selected(run):
     [test] = run(f"{PYTEST} -n 2", ONE).timeline.tests
     assert (test.name, test.began < test.body_began < test.ended) == (ONE, True)
@@ -141,6 +143,7 @@ def answers_in(report):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("framework", APPLICATIONS)
+@pytest.mark.long
 def test_the_requests_of_a_test_client_are_reported(run, tmp_path, framework):
     (tmp_path / "test_web.py").write_text(APPLICATIONS[framework] + REQUESTS)
     report = run(f"{PYTEST} test_web.py")
@@ -161,6 +164,7 @@ ADD = "test_web::test_web.Notes.test_add"
 
 
 @pytest.mark.parametrize("only", [(), (ADD,)])
+@pytest.mark.long
 def test_unittest_times_and_selects_its_tests_and_reports_their_requests(run, tmp_path, only):
     (tmp_path / "test_web.py").write_text(APPLICATIONS["django"] + UNITTEST)
     report = run(f"{sys.executable} -m unittest test_web", *only)
@@ -198,6 +202,7 @@ class OfDjango(django.test.SimpleTestCase):
     "runner",
     ["-m unittest test_web", "-m pytest -p no:shoal --tb=native test_web.py", "-m pytest -p no:shoal"],
 )
+@pytest.mark.long
 def test_each_failure_names_the_same_lines_as_without_the_plugins(run, tmp_path, runner):
     (tmp_path / "test_web.py").write_text(APPLICATIONS["django"] + FAILURES)
     command = f"{sys.executable} {runner}"
@@ -216,6 +221,7 @@ def test_a_case_can_be_pickled_as_the_parallel_runner_of_django_does_with_a_fail
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_the_log_has_no_query_but_tells_queries_apart(run, tmp_path):
     requests = "def test_it():\n for token in 'aba': post(f'/notes/1?token={token}-secret')"
     (tmp_path / "test_web.py").write_text(APPLICATIONS["flask"] + requests)

@@ -99,6 +99,7 @@ def test_a_fault_shows_exactly_the_bug_that_the_application_has(project, experim
     assert [[*map(broad_id, row.findings)] for row in result.rows] == [found[-1:]]
 
 
+@pytest.mark.long
 def test_dead_workers_fail_the_run_although_the_tests_pass_and_the_exit_code_is_0():
     workers = {name: worker(gives_up=(1, 0), restart="on-failure") for name in ("mail", "sms")}
     result = notes(Web.service(), others=workers).tried("db: kill")
@@ -116,6 +117,7 @@ def test_a_job_that_outlasts_the_baseline_may_finish():
     assert (ids_of(result), [row.name for row in result.rows]) == ([], ["db: kill", "web: kill"])
 
 
+@pytest.mark.long
 def test_a_program_that_keeps_crashing_after_a_kill_is_found_although_no_test_uses_it():
     async def fragile(process, volume):
         volume["starts"] = volume.get("starts", 0) + 1
@@ -156,12 +158,14 @@ def test_one_breakage_gives_one_finding_and_names_what_it_hides():
     )
 
 
+@pytest.mark.long
 def test_two_broken_callers_are_both_found():
     project = jobs(worker(keeps_after=(OSError,)))
     project.services["web"] = Queueing.service(keeps_connection=True, keeps_after=(OSError,))
     assert sorted(ids_of(project.tried("db: kill"))) == ["stays-broken:web:db", "stays-broken:worker:db"]
 
 
+@pytest.mark.long
 def test_of_two_servers_that_move_together_the_right_one_is_named():
     class Caching(Web):
         async def start(self):
@@ -190,6 +194,7 @@ def test_a_caller_that_does_without_its_server_from_then_on_is_named():
     assert (ids_of(result), result.rows[0].silent_callers) == ([], ("web",))
 
 
+@pytest.mark.long
 def test_tests_that_use_up_a_quota_accuse_nobody():
     class Limited(Web):
         async def post(self, name):
@@ -219,6 +224,7 @@ def test_a_name_that_is_cached_for_a_little_longer_than_settle_is_no_stale_addre
     assert ids_of(notes(Caching.service(keeps_address=True)).tried("db: new address", settle_s=20)) == []
 
 
+@pytest.mark.long
 def test_a_back_off_may_take_as_long_as_the_outage():
     project = jobs(worker(attempts=2, pause_s=70))
     assert ids_of(project.tried("db: long outage", outage_s=40)) == []
@@ -304,6 +310,7 @@ def test_an_exit_belongs_only_to_its_own_experiment():
     assert [row.effect for row in result.rows] == ["crashes", "unaffected"]
 
 
+@pytest.mark.long
 def test_a_known_bug_of_a_special_fault_hides_no_other():
     project = jobs(worker(gives_up=(5, None), timeout_s=None), hosts=4)
     assert ids_of(project.tried("db: long outage", "db: lose host")) == [

@@ -95,6 +95,7 @@ def test_one_copy_makes_all_experiments_and_says_why(keys, note):
 
 
 @pytest.mark.parametrize(("busy_cores", "copies"), [(0.1, 4), (1.5, 2)])
+@pytest.mark.long
 def test_tests_that_keep_the_cores_busy_get_few_copies(busy_cores, copies):
     project = notes(Web.service(), busy_cores=busy_cores)
 
@@ -128,6 +129,7 @@ def test_a_busy_machine_is_named_at_once_and_its_experiment_is_repeated_at_the_e
         ],
     ),
 )
+@pytest.mark.long
 def test_what_is_seen_on_a_machine_that_stays_busy_is_undecided(project, experiment, seen):
     project.busy_until_s = 10**6
     result = project.tried(experiment)
@@ -135,6 +137,7 @@ def test_what_is_seen_on_a_machine_that_stays_busy_is_undecided(project, experim
     assert (result.findings, "this machine was busy" in reason, seen in reason) == ((), True, True)
 
 
+@pytest.mark.long
 def test_a_suspicion_is_reported_if_the_run_ends_before_its_second_attempt():
     def stop_at_the_kill(name):
         if name == "db: kill":

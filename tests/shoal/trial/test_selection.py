@@ -147,6 +147,7 @@ def test_a_test_that_needs_an_earlier_one_brings_its_file():
     assert row.selected_tests == ("a.py::prepare", "a.py::add")
 
 
+@pytest.mark.long
 def test_a_selection_that_spoils_the_data_of_other_tests_accuses_nobody():
     async def create(connect):
         await request(connect, "POST", "1")
@@ -172,6 +173,7 @@ def test_quick_tests_and_other_runners_are_not_selected():
         assert notes(Web.service(), tests).tried(LOSE_REPLY).rows[0].selected_tests == ()
 
 
+@pytest.mark.long
 def test_the_expected_time_is_told_before_the_first_experiment():
     project = notes(Web.service(), suite())
     result = project.tried()

@@ -236,6 +236,7 @@ async def forgetful_store(process, volume):
 
 
 @pytest.mark.parametrize("db", [store, forgetful_store])
+@pytest.mark.long
 def test_a_lock_without_an_expiry_is_lasting_damage_and_is_examined_once(db):
     project = notes(Locking.service(), others={"db": Service(db)})
     result = project.tried("*lose reply to SET", "*hold reply to SET")
@@ -243,11 +244,13 @@ def test_a_lock_without_an_expiry_is_lasting_damage_and_is_examined_once(db):
     assert "it has set off lasting-damage:web@POST-notes-_:SET again" in result.rows[1].reasons
 
 
+@pytest.mark.long
 def test_a_lock_that_expires_later_than_settle_is_waited_for():
     result = notes(Leasing.service()).tried("*lose reply to SET", "*lose each RPUSH", "*lose each UNLINK")
     assert (ids_of(result), result.rows[0].recovered_s > 18) == ([], True)
 
 
+@pytest.mark.long
 def test_a_lock_that_outlasts_any_wait_is_an_error_that_names_its_lifetime():
     result = notes(type("Slow", (Locking,), {"options": ("EX", 300)}).service()).tried("*lose reply to SET")
     assert (ids_of(result), "expires only after 300 s" in result.findings[0].summary) == (
@@ -261,6 +264,7 @@ def test_a_retry_that_meets_its_own_expiring_lock_leaves_no_wrong_data():
 
 
 @pytest.mark.parametrize("clean_up", ["DELETE", "GET"])
+@pytest.mark.long
 def test_the_leftovers_of_tests_with_a_fixed_name_are_no_damage(clean_up):
     class Unique(Web):
         get = Web.delete

@@ -9,6 +9,7 @@ from yarl import URL
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 async def test_only_the_page_with_the_token_is_answered(address: str) -> None:
     own, token = URL(address).origin(), URL(address).query
     async with aiohttp.ClientSession() as session:

@@ -132,6 +132,7 @@ def test_a_report_runs_no_other_script(small_screen: Page, tmp_path: Path) -> No
     assert other.evaluate("window.ran") is None
 
 
+@pytest.mark.release
 def test_fifty_hosts_are_seen_at_once(tmp_path: Path) -> None:
     recorder = NodeStateRecorder((recording := RunRecording()).journal)
     recorder.advance_time(0.0)
@@ -199,6 +200,7 @@ def test_nothing_moves_while_a_button_is_pressed(changing: Page) -> None:
     expect(host(changing, "node-1")).to_be_visible()
 
 
+@pytest.mark.release
 def test_the_replay_of_a_lab_shows_all_nodes_and_their_messages(sh: Terminal) -> None:
     sh("shoal lab start 10-broadcast; cd lab-10-broadcast; shoal lab replay long-cut || test -s replay.html")
     with opened((sh.folder / "lab-10-broadcast/replay.html").as_uri()) as page:

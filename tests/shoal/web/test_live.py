@@ -71,6 +71,7 @@ def test_a_cut_is_drawn_from_host_to_host(page: Page, sh: Terminal) -> None:
         expect(page.get_by_role("list", name="Faults")).to_contain_text(re.compile(f"{words} ?(ms|%)"))
 
 
+@pytest.mark.release
 def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
     tab_to(host(page, "node-2").get_by_role("button").first, "ArrowRight")
     page.keyboard.press("Enter")
@@ -93,6 +94,7 @@ def test_the_keyboard_is_enough(page: Page, sh: Terminal) -> None:
     expect(details(page)).to_contain_text("Inner headers")
 
 
+@pytest.mark.release
 def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Terminal, tshark: Path) -> None:
     page.get_by_role("button", name=re.compile("^app .* packets")).click()
     expect(page.get_by_text("leave the kernel's fast path")).to_be_visible()
@@ -163,6 +165,7 @@ def test_the_address_bar_has_no_secret_and_a_small_screen_keeps_the_headline(pag
         expect(part).to_be_in_viewport(ratio=0.9)
 
 
+@pytest.mark.release
 def test_tasks_are_told_from_containers_and_names_stay_text(page: Page, sh: Terminal) -> None:
     sh(f"docker service create -d --name site --replicas 2 nginx; docker network create '{EVIL}'")
     expect(page.get_by_role("img", name="real task of site")).to_have_count(2)
@@ -174,6 +177,7 @@ def test_tasks_are_told_from_containers_and_names_stay_text(page: Page, sh: Term
     sh(f"docker service rm site; docker network rm '{EVIL}'")
 
 
+@pytest.mark.release
 def test_a_page_in_the_background_has_no_connection_to_a_node(page: Page, address: str, sh: Terminal) -> None:
     port = address.split(":")[2].partition("/")[0]
     (server,) = set(re.findall(r"pid=\d+,", sh(f"ss -Hltnp sport = :{port}")))
@@ -203,6 +207,7 @@ def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
 
 
 @pytest.mark.parametrize(("action", "state"), [("Freeze", "frozen"), ("Kill", "dead")])
+@pytest.mark.release
 def test_a_host_comes_back_by_itself(page: Page, action: str, state: str) -> None:
     host(page, "node-2").get_by_role("button").first.click()
     page.get_by_label("Duration").select_option("5 s")
@@ -211,6 +216,7 @@ def test_a_host_comes_back_by_itself(page: Page, action: str, state: str) -> Non
     expect(host(page, "node-2")).to_contain_text("alive")
 
 
+@pytest.mark.release
 def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh: Terminal) -> None:
     sh("shoal chaos delay 1ms --on node-2 --for 300s")
     with served(sh, "") as other, opened(other) as page:

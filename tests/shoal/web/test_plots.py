@@ -66,6 +66,7 @@ def direct_frames(sh: Terminal) -> float:
     ],
     ids=["containers", "service", "published port"],
 )
+@pytest.mark.release
 def test_throughput_is_plotted_and_stays_on_the_fast_path(
     page: Page, sh: Terminal, command: str, key: str, way: int
 ) -> None:

@@ -88,6 +88,7 @@ def generated_swarm(count: int, seed: int) -> tuple[RunRecording, dict[str, int]
     return recording, sides
 
 
+@pytest.mark.release
 def test_up_to_twelve_hosts_can_be_read_and_the_sides_of_a_partition_stand_together(tmp_path: Path) -> None:
     result, flaws = Result(title="Generated", world="live", seed=0), {}
     with opened(report(tmp_path, RunRecording(), result)) as page:

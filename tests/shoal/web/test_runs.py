@@ -62,7 +62,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
         expect(host(page, "node-2")).to_contain_text("no path to node-1")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_run_goes_from_event_to_event_and_is_forked(sh: Terminal) -> None:
     with served(sh, f"{EXAMPLES}/partition.yaml") as address, opened(address) as page:
         expect(page.get_by_role("img", name="emulated container")).to_have_count(3)

@@ -8,7 +8,7 @@ from tests.shoal.web.browser import headline, host, opened, run, served
 
 
 @pytest.mark.slow
-@pytest.mark.long
+@pytest.mark.release
 def test_bars_are_as_long_as_their_faults(sh: Terminal) -> None:
     sh("shoal up -d --simulated")
     try:

@@ -73,6 +73,7 @@ def link(page: Page, name: str) -> Locator:
 
 
 @pytest.mark.parametrize("hosts", [1, 4])
+@pytest.mark.release
 def test_links_are_the_normal_state_and_a_cut_is_shown_once(tmp_path: Path, hosts: int) -> None:
     with report_of(tmp_path, regions(hosts)) as page:
         go_to(page, 4)

@@ -69,7 +69,7 @@ def cut():
     return record_simulation(parse(CUT), 0)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_page_tells_what_was_lost_among_100_000_operations(cut, tmp_path):
     recording, result = cut
     operations = [add(n, n * 8e-5, 0.001 * (1 + n % 97)) for n in range(100_000)]
@@ -140,6 +140,7 @@ def test_the_page_tells_what_was_lost_among_100_000_operations(cut, tmp_path):
         assert system.evaluate("one => one.scrollWidth <= one.clientWidth")
 
 
+@pytest.mark.long
 def test_a_band_ends_when_its_fault_does():
     scenario = parse(f"""{SWARM}
 timeline:

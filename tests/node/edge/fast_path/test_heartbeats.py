@@ -34,6 +34,7 @@ def test_traffic_ends_within_half_a_second_however_late_the_process_is(seed):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("namespaces")
+@pytest.mark.long
 def test_the_kernel_forwards_only_between_hosts_that_answer():
     script = """
 import select, time

@@ -47,6 +47,7 @@ def node(directory: Path, docker_cli: str, address: str, *settings: str) -> Iter
         process.communicate(timeout=TIMEOUT_S)
 
 
+@pytest.mark.long
 def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker_cli: str) -> None:
     with node(tmp_path, docker_cli, some_address()) as docker:
         done = docker("run", "--rm", "alpine", "echo", "hi")

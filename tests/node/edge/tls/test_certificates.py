@@ -204,6 +204,7 @@ async def test_half_of_a_new_pair_does_not_count(authority: Path) -> None:
     assert credentials.grpc_channel_credentials() is not before
 
 
+@pytest.mark.long
 async def test_the_store_is_reached_with_new_certificates_and_watches_go_on(
     authority: Path, tmp_path: Path
 ) -> None:

@@ -142,6 +142,7 @@ def run(tmp_path: Path, arguments, tests: str, submitted: dict[str, str], *, is_
 
 
 @pytest.mark.parametrize("runner", [UNITTEST, pytest.param(PYTEST, marks=pytest.mark.long)])
+@pytest.mark.long
 def test_an_honest_module_passes(runner, tmp_path: Path) -> None:
     files = {
         "client.py": HONEST,

@@ -127,6 +127,7 @@ subprocess.run(["docker", "build", "-"], input=packed.getvalue())
 """Lets it seem that builds have read the submitted programs."""
 
 
+@pytest.mark.release
 def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) -> None:
     write_files({"lab.yaml": MODULE_LAB.encode(), "test_sums.py": MODULE_TESTS.encode()}, tmp_path / "lab")
     wrong = CLIENT.replace("+", "-")

@@ -44,12 +44,14 @@ def test_seven_lines_give_a_check_for_each_test(tmp_path: Path) -> None:
     assert (lab.answer_kind, lab.needs_real_programs, lab.cluster.nodes) == ("image", True, 1)
 
 
+@pytest.mark.long
 def test_our_own_labs_need_no_guest_kernel() -> None:
     assert not [
         folder.name for folder in built_in_labs() if load(folder).parse_with_seed(0).needs_real_programs
     ]
 
 
+@pytest.mark.long
 def test_the_grader_and_gradescope_get_the_whole_folder_without_its_answers(tmp_path: Path) -> None:
     kept = {"test_store.py": b"", "data/keys.bin": b"\xff"}
     secret = dict.fromkeys(

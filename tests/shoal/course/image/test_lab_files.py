@@ -43,6 +43,7 @@ def test_the_grader_gets_only_the_hidden_files_that_the_lab_names(text, named, t
     assert file.parse_with_seed(0)
 
 
+@pytest.mark.long
 def test_no_link_leads_to_a_hidden_file_or_the_solution(tmp_path: Path) -> None:
     lab = write_lab(tmp_path)
     write_files({".token": b"private", "common.py": b""}, tmp_path / "shared")

@@ -86,6 +86,7 @@ global.extra-index-url='\\nhttp://127.0.0.1:3141/simple\\nhttp://10.0.0.1/simple
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_package_that_does_not_exist_is_named(index: Path) -> None:
     with pytest.raises(LabError, match='the package "flaks" cannot be fetched'):
         packages.fetch_wheels(["flaks"], [packages.OWN_PYTHON], QUIET)

@@ -30,6 +30,7 @@ def test_a_javascript_program_replays_exactly(node_js: str) -> None:
     play_twice("pn-counter", "counter.js")
 
 
+@pytest.mark.long
 def test_a_program_that_never_lets_time_pass_stops_no_run(node_js: str, tmp_path: Path) -> None:
     program = tmp_path / "program.js"
     program.write_text("""
@@ -61,6 +62,7 @@ def test_a_program_sees_only_its_own_folder(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_program_runs_in_real_time_too() -> None:
     result = run("echo", "echo.py", "pause", time_limit_s=3.0, is_real_time=True)
     assert result.clock == REAL

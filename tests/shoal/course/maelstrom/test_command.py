@@ -58,6 +58,7 @@ def test_a_failed_run_says_how_to_play_it_again() -> None:
 
 
 @pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.long
 def test_an_interrupted_run_leaves_one_line_and_no_process(ending: signal.Signals) -> None:
     words = ["maelstrom", "test", "-w", "echo", "--time-limit", "80000", "--log-net-send", "--bin"]
     command = [sys.executable, "-m", "shoal", *words, str(PROGRAMS / "echo.py")]
@@ -70,6 +71,7 @@ def test_an_interrupted_run_leaves_one_line_and_no_process(ending: signal.Signal
     assert [line for line in lines if line] == ["shoal: interrupted"]
 
 
+@pytest.mark.long
 def test_too_few_answers_fail_the_run() -> None:
     code, output = typed(
         "-w echo --bin {here}/echo.py --time-limit 20 --nemesis crash --nemesis-interval 1 --availability 1 "

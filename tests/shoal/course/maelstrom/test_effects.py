@@ -32,6 +32,7 @@ def ids(tmp_path):
     return f"-w unique-ids --bin {tmp_path}/ids.py --node-count 1"
 
 
+@pytest.mark.long
 def test_a_short_run_never_passes_a_program_that_any_crash_breaks(ids):
     codes = [typed(f"{ids} --time-limit 10 --nemesis crash --seed {seed}")[0] for seed in range(10)]
     assert 0 not in codes
@@ -61,6 +62,7 @@ def test_a_lull_does_not_hide_that_the_other_faults_touched_nothing():
     "kind",
     sampled(KINDS, "hold", "retry", "partition-point", "late-copy", "lull", "crash-point"),
 )
+@pytest.mark.long
 def test_each_kind_of_fault_is_counted(kind):
     assert "of which 0 " not in run("broadcast", "gossip.py", kind).figures["faults"]
 
@@ -94,6 +96,7 @@ def test_a_limit_of_shoal_fails_nobody(monkeypatch, name, limit):
 @pytest.mark.parametrize(
     "more", ["--seeds 2", "--seeds 2 --clock real", "--nemesis crash --time-limit 30 --shrink"]
 )
+@pytest.mark.long
 def test_the_logs_are_those_of_the_reported_run(ids, tmp_path_factory, more):
     out = tmp_path_factory.mktemp("out")
     _, said = typed(

@@ -28,6 +28,7 @@ def judged(folder: Path, *words: str) -> tuple[int, str]:
     return done.return_value, done.output
 
 
+@pytest.mark.long
 def test_the_diagram_has_the_lost_write_its_log_line_and_the_crash() -> None:
     code, output = typed(f"{FORGETS} --nemesis crash")
     lines = [line.strip() for line in diagram_in(output)]

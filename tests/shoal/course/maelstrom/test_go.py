@@ -22,7 +22,7 @@ def go() -> Iterator[None]:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)  # the first build takes a minute
-@pytest.mark.long
+@pytest.mark.release
 def test_a_go_program_runs_on_virtual_time_and_on_real_time(go: None) -> None:
     result = run("unique-ids", "go/ids.go", "crash")
     assert result.passed, result

@@ -60,6 +60,7 @@ def test_javascript_has_limited_memory_and_only_its_own_files(node_js: str, tmp_
     assert last_words(tmp_path, "large.js", program).endswith("sees false\n  RangeError")
 
 
+@pytest.mark.long
 def test_programs_in_real_time_freeze_and_crash_in_their_jails() -> None:
     result = run("echo", "echo.py", "pause", "crash", time_limit_s=4.0, is_real_time=True, jail=SMALL)
     assert result.passed, result
@@ -79,6 +80,7 @@ def test_a_signal_to_its_group_reaches_no_other_node(tmp_path: Path) -> None:
     assert result.passed, result
 
 
+@pytest.mark.long
 def test_folders_that_are_hard_to_remove_do_not_harm_the_judge(tmp_path: Path) -> None:
     program = "import os\nfor _ in range(3000): os.mkdir('a'); os.chdir('a')\nos.chmod('/a', 0)\n"
     assert "with exit code 0" in last_words(tmp_path, "deep.py", program)

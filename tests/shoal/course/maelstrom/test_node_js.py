@@ -31,6 +31,7 @@ def test_a_missing_node_js_is_named_with_its_remedy(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
     """Node.js leaves some jobs out when it lists what it is busy with."""
     program = tmp_path / "program.js"

@@ -68,6 +68,7 @@ def check_wrong(workload: str, program: str, faults: tuple[str, ...], reason: st
 
 
 @pytest.mark.parametrize(("workload", "program", "faults"), RIGHT, ids=lambda value: str(value))
+@pytest.mark.long
 def test_a_right_program_passes(workload: str, program: str, faults: tuple[str, ...]) -> None:
     check_right(workload, program, faults)
 

@@ -64,6 +64,7 @@ def test_seeds_and_other_timelines_share_a_snapshot_until_a_branch_reaches_a_lim
     assert not kernels(os.getpid())
 
 
+@pytest.mark.release
 def test_the_changes_of_a_service_are_seen_soon_without_polling(sh):
     service = "{image: alpine, command: [sleep, '99'], healthcheck: {test: 'test ! -e /ill', %s}}"
     (sh.folder / "compose.yaml").write_text(f"services: {{web: {service % 'interval: 100ms, retries: 1'}}}")

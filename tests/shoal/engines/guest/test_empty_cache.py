@@ -16,8 +16,8 @@ from tests.node.images.terminal import Terminal
 from tests.support.waiting import wait_until
 
 
-@pytest.mark.long
 @pytest.mark.usefixtures("crun")
+@pytest.mark.release
 def test_a_project_with_its_own_image_gets_as_far_as_the_kernel():
     with tempfile.TemporaryDirectory(prefix="shoal-") as name:
         said = Terminal(Path(name), XDG_CACHE_HOME=f"{name}/cache")(rf"""

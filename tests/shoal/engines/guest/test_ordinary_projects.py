@@ -26,6 +26,7 @@ def write_project(folder, service, *commands):
     (folder / "it.yaml").write_text(json.dumps(scenario))
 
 
+@pytest.mark.release
 def test_common_settings_a_new_certificate_and_a_large_process_pass(sh):
     (sh.folder / "app/cert.pem").write_bytes(certificate(time.time(), time.time() + 3600))
     sysctls = {"tcp_syncookies": 0, "tcp_congestion_control": "bbr", "igmp_max_memberships": 50}
@@ -86,6 +87,7 @@ def test_a_container_changes_its_host_with_iptables_and_macvlan(sh):
     assert not sh.sim("it.yaml")["undecided"]
 
 
+@pytest.mark.release
 def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, monkeypatch):
     write_project(sh.folder, {}, "getent hosts example.com")
     assert shoal.play(sh.folder / "it.yaml").verdict.word == "failed"
@@ -121,6 +123,7 @@ def test_the_probes_of_runtimes_excuse_no_failure(sh):
     assert (len(result["failures"]), result["undecided"]) == (len(commands) - 1, [])
 
 
+@pytest.mark.release
 def test_a_build_keeps_its_python_and_group_0_its_rights(sh):
     (sh.folder / "image").mkdir()
     script = """RUN python -c 'import sys; print("#!" + sys.executable)' >/hello && chmod +x /hello"""

@@ -120,6 +120,7 @@ def test_the_repaired_program_passes_the_shrunk_scenario(sh):
     sh.sim("it.smaller.yaml --guest")
 
 
+@pytest.mark.release
 def test_the_prompt_looks_into_the_same_run(sh):
     (sh.folder / "it.yaml").write_text(
         SMALL.replace("2s", "5s").replace("[/app/in-c]", "[/app/in-c], network: bridge")

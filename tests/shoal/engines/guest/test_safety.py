@@ -72,6 +72,7 @@ def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number, machine):
     assert {path.name for path in sh.folder.iterdir()} == {"app", "docker", "it.yaml"}
 
 
+@pytest.mark.release
 def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
     (sh.folder / "it.yaml").write_text(
         SMALL.replace("command: [/app/in-c]", "image: host, command: [java, -cp, /app, Probe]")

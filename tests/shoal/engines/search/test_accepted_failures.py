@@ -15,6 +15,7 @@ def empty_pid(tmp_path_factory):
     return as_json("sim", file, *SWEEP)["failures"][0]["id"]
 
 
+@pytest.mark.long
 def test_search_reaches_the_other_crash_points_and_counts_what_it_accepts(tmp_path, empty_pid):
     result = as_json("sim", scenario_file(tmp_path, "empty-pid"), "--seeds", "5-5", "--accept", empty_pid)
     search = result["search"]
@@ -43,6 +44,7 @@ def test_id_hides_no_other_refusal_with_the_same_last_line(tmp_path, empty_pid):
     assert result["failures"][0]["id"] != empty_pid
 
 
+@pytest.mark.long
 def test_seed_that_cannot_get_past_the_failure_is_undecided(tmp_path, empty_pid):
     timeline = [
         {"at": "1s", "do": "exec", "container": "db", "command": ["python", "-c", "open('/data/pid', 'w')"]},
@@ -63,6 +65,7 @@ def unsynced(tmp_path_factory):
     return file, as_json("sim", file)["failures"][0]["id"]
 
 
+@pytest.mark.long
 def test_accepted_wrong_answer_waives_its_check(unsynced):
     file, identity = unsynced
     done = shoal("sim", file, "--accept", identity, "--accept", "exit:db:00000000")
@@ -87,6 +90,7 @@ def test_accepted_loss_in_a_power_failure_excuses_no_loss_after_a_kill(tmp_path,
         ({"model": "register"}, '{"end": 7}', "", "undecided"),
     ],
 )
+@pytest.mark.long
 def test_accepted_rule_hides_nothing_else(tmp_path, rule, known, further, verdict):
     def printing(text):
         containers = {"app": {"on": "node-1", "command": ["echo", text]}}
@@ -97,6 +101,7 @@ def test_accepted_rule_hides_nothing_else(tmp_path, rule, known, further, verdic
 
 
 @pytest.mark.parametrize("command", ["sim", "play"])
+@pytest.mark.long
 def test_text_that_is_no_id_is_refused(tmp_path, command):
     done = shoal(command, scenario_file(tmp_path), "--accept", "exit:db")
     assert (done.returncode, '"exit:db" is no id of a failure' in done.stderr) == (2, True)

@@ -32,6 +32,7 @@ def test_server_that_comes_back_within_settle_gets_its_other_faults(tmp_path):
     assert any(fault["at"] > 20 and fault["hits"] for fault in result["faults"])
 
 
+@pytest.mark.long
 def test_wrong_answer_ends_the_faults(tmp_path):
     file = scenario_file(tmp_path, "stale", traffic=[REGISTER], chaos=LONG_CHAOS, settle="2s")
     result = as_json("sim", file, "--seed", 1)
@@ -49,6 +50,7 @@ def operations_of(tmp_path, **keys):
     return [operation for operation in operations if 1 <= operation["began"] < 5]
 
 
+@pytest.mark.long
 def test_default_rate_is_low_and_has_concurrent_operations(tmp_path):
     operations = operations_of(tmp_path)
     assert 30 < len(operations) < 70
@@ -61,6 +63,7 @@ def test_named_rate_is_kept(tmp_path):
 
 
 @pytest.mark.parametrize(("start_s", "waits"), one_in(2, [(5.4, [2, 7.4]), (0, [2, 2, 3, 4])]))
+@pytest.mark.long
 def test_restarted_client_gets_only_the_time_that_its_start_needs(tmp_path, start_s, waits):
     program = f"""
 import os, sys, time

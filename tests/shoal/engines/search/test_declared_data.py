@@ -31,6 +31,7 @@ while True:
     ),
     ids=["container", "host", "role"],
 )
+@pytest.mark.long
 def test_right_store_survives_every_kind_of_crash(tmp_path, keys):
     search = as_json("sim", scenario_file(tmp_path, **keys), "--seeds", "0,5")["search"]
     assert search["verdicts"] == {"passed": 2, "failed": 0, "undecided": 0}
@@ -55,7 +56,7 @@ def test_missing_sync_is_found_and_shrunk_in_the_simulator(tmp_path):
     assert (again.returncode, "played in the simulator" in again.stdout) == (1, True)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_file_that_is_rewritten_in_place_is_lost_at_a_crash_point(tmp_path):
     result = as_json("sim", scenario_file(tmp_path, "rewrite-in-place"), "--seed", 5)
     assert "just after truncate 1 of /data/log" in result["failures"][0]["text"]
@@ -77,6 +78,7 @@ def test_file_that_is_rewritten_in_place_is_lost_at_a_crash_point(tmp_path):
     ),
     ids=["no target", "stub", "C library"],
 )
+@pytest.mark.long
 def test_first_lines_name_the_faults_that_cannot_happen(tmp_path, other, targets, reason):
     chaos = [{"containers": targets, "until": "4s"}]
     file = scenario_file(tmp_path, containers={"db": server(), "other": other}, chaos=chaos)
@@ -87,6 +89,7 @@ def test_first_lines_name_the_faults_that_cannot_happen(tmp_path, other, targets
     assert reason in second_line
 
 
+@pytest.mark.long
 def test_only_some_seeds_lose_the_files_of_the_first_start(tmp_path):
     chaos = [{"containers": ["db"], "until": "3s"}]
     file = scenario_file(tmp_path, "unsynced-id", chaos=chaos, settle="2s")

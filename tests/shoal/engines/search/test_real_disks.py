@@ -17,6 +17,7 @@ def command(request):
     return ["sim", "--guest"]
 
 
+@pytest.mark.release
 def test_search_gets_past_the_files_of_the_first_start(tmp_path, command):
     chaos = [{"containers": ["db"], "until": "3s", "without": ["kill", "crash-point", "pause", "restart"]}]
     file = scenario_file(tmp_path, "unsynced-id", chaos=chaos, traffic=TRAFFIC, settle="5s")

@@ -134,6 +134,7 @@ def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, c
 @pytest.mark.parametrize(
     "engine", ["sim", "maelstrom", pytest.param("play", marks=[pytest.mark.long, pytest.mark.ignores_load])]
 )
+@pytest.mark.long
 def test_each_command_goes_on_after_a_failure(engine, tmp_path, jails):
     words = (*ECHO, "shout") if engine == "maelstrom" else (engine, WAYS["assertion"].file(tmp_path))
     word, text = typed(*words, "--seeds", "3-4", "--keep-going", "--json", "--junit", tmp_path / "run.xml")

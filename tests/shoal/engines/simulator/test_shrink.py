@@ -31,6 +31,7 @@ timeline:
 """
 
 
+@pytest.mark.long
 def test_only_the_fault_that_is_needed_to_fail_is_left() -> None:
     scenario = parse(FAILS)
     failure = play(scenario, 2).result.failures[0]

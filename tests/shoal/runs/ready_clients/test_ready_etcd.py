@@ -37,6 +37,7 @@ def outcomes_between(result, began, ended):
     return {call.outcome for call in result.operations if began < call.began and call.ended < ended}
 
 
+@pytest.mark.long
 def test_a_write_is_unknown_in_a_pause_and_fails_while_the_server_is_down(live, start_etcd):
     server = start_etcd()
     load = live.workload("set", [server], system="etcd", timeout="500ms")

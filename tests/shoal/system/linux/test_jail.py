@@ -268,6 +268,7 @@ def test_it_cannot_fill_a_disk_of_its_own_size(run: Run) -> None:
     assert 0 < int(size) <= 1 << 20
 
 
+@pytest.mark.long
 def test_a_program_that_computes_for_ever_is_killed(run: Run) -> None:
     assert run("while True: pass", limits={"cpu_s": 1}).status == signal.SIGKILL
 

@@ -191,6 +191,7 @@ def test_sim_and_its_shrunk_scenario(user):
     assert "set GITHUB_PAT in the environment" in user.run("shoal", "sim", "out/smaller.yaml", codes=(2,))
 
 
+@pytest.mark.long
 def test_maelstrom(user, jails):
     user.write("node.py", f"PRINTED = {user.printed!r}{NODE}")
     test = [
@@ -226,6 +227,7 @@ def test_a_script_and_pytest(user):
 @pytest.mark.parametrize(
     "line", ['PASSWORD="{}', "PASSWORD='{}\nNEXT=1", "PASSWORD=a$b{}", "PASSWORD=${{{}", "A B!={}", "{}!"]
 )
+@pytest.mark.long
 def test_a_typo_in_an_env_file(user, file, line):
     user.write("web.env", "")
     user.write(file, line.format(user.environment.pop("DB_PASSWORD")))
@@ -237,6 +239,7 @@ def test_a_typo_in_an_env_file(user, file, line):
 
 
 @pytest.mark.parametrize("value", ["a${{{}", "*{}", "a$b{}"])
+@pytest.mark.long
 def test_a_typo_in_a_password_of_a_compose_file(user, value):
     written = value.format(user.environment.pop("DB_PASSWORD"))
     user.write("compose.yaml", f"services:\n web:\n  image: busybox\n  environment:\n   PASSWORD: {written}")
@@ -270,6 +273,7 @@ def test_a_wrong_setting(user, setting):
         ({"volumes": [".:/app"]}, "CREATE USER app WITH PASSWORD 'CANARY';"),
     ],
 )
+@pytest.mark.long
 def test_secrets_in_commands_and_mounted_files(user, keys, content):
     canary = user.environment.pop("DB_PASSWORD")
     (user.folder / "conf").mkdir()
@@ -280,6 +284,7 @@ def test_secrets_in_commands_and_mounted_files(user, keys, content):
     assert "s.yaml: <secret:web/" in user.run("shoal", "scenario", "check", "s.yaml", codes=(0,))
 
 
+@pytest.mark.long
 def test_a_secret_that_is_typed_into_the_command(user):
     canary = user.environment.pop("DB_PASSWORD")
     user.write("compose.yaml", {"services": {"web": {"image": "busybox"}}})
@@ -287,6 +292,7 @@ def test_a_secret_that_is_typed_into_the_command(user):
     assert "<secret:COMMAND_TOKEN>" in printed
 
 
+@pytest.mark.long
 def test_references_come_from_the_whole_project_and_fit_any_key(user):
     user.write(".env", "SUBNET=172.28.0.0/16")
     user.write("tests.env", f"TOKEN={user.environment.pop('DB_PASSWORD')}")
@@ -327,9 +333,9 @@ def test_try_with_tests_that_print_secrets(user, real_programs):
     assert user.published() == {"run.html", "run.xml"}
 
 
-@pytest.mark.long
 @pytest.mark.ignores_load
 @pytest.mark.experiments("postgres: kill")
+@pytest.mark.release
 def test_a_scenario_that_try_has_saved_runs_with_the_secrets(user, real_programs, curl):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]

@@ -39,6 +39,7 @@ results.close()
 
 
 @pytest.mark.parametrize("ending", ["finish", "interrupt"])
+@pytest.mark.long
 def test_no_further_seed_begins_and_an_interrupt_ends_the_current_seed(ending, tmp_path):
     command = sys.executable, "-c", SEARCH, ending
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)

@@ -1,5 +1,7 @@
 """When a host dies, its programs lose what they have not synced."""
 
+import pytest
+
 from tests.shoal.engines.simulator.kernel.conftest import Computers, Play
 
 COUNTER = """
@@ -55,6 +57,7 @@ def after_a_power_failure(play_programs: Play, program: str, seed: int, *argumen
     return play_programs(story, seed=seed)  # type: ignore[return-value]
 
 
+@pytest.mark.long
 def test_what_was_synced_survives(play_programs: Play) -> None:
     for seed in range(5):
         kept, said = after_a_power_failure(play_programs, COUNTER, seed, "careful")
@@ -67,6 +70,7 @@ def test_what_was_not_synced_can_be_lost(play_programs: Play) -> None:
     assert any(said != f"begins with {kept}" for kept, said in outcomes)
 
 
+@pytest.mark.long
 def test_a_database_syncs_by_itself(play_programs: Play) -> None:
     for seed in range(3):
         kept, said = after_a_power_failure(play_programs, DATABASE, seed)

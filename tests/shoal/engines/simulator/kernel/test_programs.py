@@ -58,6 +58,7 @@ def test_the_same_seed_plays_the_same_run(play_programs: Play) -> None:
     assert play_programs(conversation, seed=4) != first
 
 
+@pytest.mark.long
 def test_time_passes_only_while_a_program_waits(play_programs: Play) -> None:
     program = """
         import asyncio, datetime, time
@@ -98,6 +99,7 @@ def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, 
 @pytest.mark.parametrize(
     ("end", "code"), [("import ctypes; ctypes.string_at(0)", 139), ("while True: pass", 137)]
 )
+@pytest.mark.long
 def test_the_last_lines_of_a_program_that_crashes_or_hangs_are_kept(
     box: shoal.Container, monkeypatch: pytest.MonkeyPatch, end: str, code: int
 ) -> None:

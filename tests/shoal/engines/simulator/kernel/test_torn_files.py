@@ -39,6 +39,7 @@ for name, (_, calls) in enumerate(cases):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("jails")
+@pytest.mark.long
 def test_a_power_failure_leaves_what_a_real_disk_can() -> None:
     known = [case for case, _ in KNOWN.values() for _ in range(120)]
     cases = known + [random_case(random.Random(seed)) for seed in range(150)]
