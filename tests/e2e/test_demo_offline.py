@@ -63,7 +63,7 @@ def test_the_demo_sends_nothing(tmp_path_factory: pytest.TempPathFactory, namesp
 
 @pytest.mark.parametrize(
     ("program", "package"),
-    [("nginx", "nginx"), pytest.param("busybox", "busybox-static", marks=pytest.mark.release)],
+    [("nginx", "nginx"), ("busybox", "busybox-static")],
 )
 @pytest.mark.release
 def test_it_names_a_missing_package_and_downloads_nothing(

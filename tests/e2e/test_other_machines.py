@@ -59,9 +59,7 @@ def test_the_imitation_denies_what_the_machine_denies(machine: str) -> None:
     assert machine != "ubuntu-24.04" or "not permitted" in in_user_namespace.stderr
 
 
-@pytest.mark.parametrize(
-    "machine", ["ubuntu-24.04", pytest.param("container", marks=pytest.mark.release)], indirect=True
-)
+@pytest.mark.parametrize("machine", ["ubuntu-24.04", "container"], indirect=True)
 @pytest.mark.release
 def test_a_simulation_finds_the_planted_bug(machine: str) -> None:
     done = run(machine, *SHOAL, "sim", TWO_LEADERS)

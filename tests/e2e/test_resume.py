@@ -235,8 +235,7 @@ def test_a_seed_does_not_repeat_its_ids_after_a_resume(user):
     assert len(set(user("docker ps -aq").split())) == 3
 
 
-@long
-@pytest.mark.parametrize("option", ["", pytest.param("--live", marks=pytest.mark.release)])
+@pytest.mark.parametrize("option", ["", "--live"])
 @pytest.mark.release
 def test_a_lab_resumes(option, user):
     user(f"shoal lab start 1 --as student {option}; docker network create mine")

@@ -158,7 +158,7 @@ def test_a_bad_row_is_found_and_played_again(user):
     ("take", "finish", "effect"),
     [
         pytest.param("lpop jobs", "rpush done job", "stays broken", marks=pytest.mark.ignores_load),
-        pytest.param("lindex jobs 0", "lmove jobs done left right", "unaffected", marks=pytest.mark.release),
+        ("lindex jobs 0", "lmove jobs done left right", "unaffected"),
     ],
 )
 @pytest.mark.release

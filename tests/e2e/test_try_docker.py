@@ -201,7 +201,7 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
     )
 
 
-@pytest.mark.parametrize(("bug", "expected"), [pytest.param("", [], marks=pytest.mark.release), WITH_BUG])
+@pytest.mark.parametrize(("bug", "expected"), [("", []), WITH_BUG])
 @pytest.mark.release
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
@@ -330,7 +330,7 @@ def test_a_service_can_need_what_the_script_prepares(project):
     "way",
     [
         "image: 'alpine:built-in', volumes: ['./made:/made:ro']",
-        pytest.param("build: ., image: made", marks=pytest.mark.release),
+        "build: ., image: made",
     ],
     ids=["mount", "build"],
 )

@@ -8,14 +8,14 @@ from shoal.engines.simulator.engine import SimulatorEngine
 from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
-from tests.support.choice import for_releases, one_in
+from tests.support.choice import for_releases
 from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("seed", [0, *for_releases(range(1, 5))])
-@pytest.mark.parametrize("behaviour", one_in(2, WITH_CAUSE + WITHOUT_CAUSE))
+@pytest.mark.parametrize("behaviour", WITH_CAUSE + WITHOUT_CAUSE)
 @pytest.mark.long
 def test_runs_with_fewer_faults_name_the_planted_fault_and_no_other(behaviour, seed):
     assert PlantedStore(behaviour, seed).named_by_runs() == ("right" if behaviour in WITH_CAUSE else "none")

@@ -27,7 +27,6 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("name", sampled(WAYS, "all is checked", "idle fault"))
-@pytest.mark.long
 def test_a_scenario(name, tmp_path, monkeypatch):
     way, here = WAYS[name], tmp_path
     if way.patch:
@@ -82,7 +81,6 @@ def test_a_script_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
     "name",
     sampled(WAYS, "all is checked", "model", "crash in a node", "cut log"),
 )
-@pytest.mark.long
 def test_a_test_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
     way = WAYS[name]
     if way.patch:

@@ -16,7 +16,6 @@ from shoal.engines.simulator.play import play
 from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
 from shoal.scenario.files.load import parse
-from tests.support.choice import one_in
 from tests.verdicts.ways import Way, check, run_pytest
 
 pytest_plugins = ["pytester"]
@@ -114,7 +113,7 @@ TESTS = {
 }
 
 
-@pytest.mark.parametrize("name", one_in(2, TESTS))
+@pytest.mark.parametrize("name", TESTS)
 @pytest.mark.long
 def test_pytest_has_the_verdict_of_a_scenario(name, tmp_path, monkeypatch):
     (tmp_path / "files").mkdir()

@@ -6,7 +6,6 @@ import sys
 import pytest
 
 import shoal
-from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 pytest_plugins = ["pytester"]
@@ -44,9 +43,7 @@ MORE_SCRIPTS = [
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("script", "code"), [*SCRIPTS, *(pytest.param(*case, marks=pytest.mark.long) for case in MORE_SCRIPTS)]
-)
+@pytest.mark.parametrize(("script", "code"), [*SCRIPTS, *MORE_SCRIPTS])
 @pytest.mark.long
 def test_an_unread_failure_sets_the_exit_code_after_a_normal_shutdown(script, code, tmp_path):
     command = [sys.executable, "-c", CLEANS_UP + LOSES + script]
@@ -72,7 +69,7 @@ for use in (drop, drop_and_finish, cycle, keep):
 
 @pytest.mark.long
 @pytest.mark.slow
-@pytest.mark.parametrize(("last_line", "code"), one_in(2, [("del sys.kept", 1), ("sys.kept.lost", 0)]))
+@pytest.mark.parametrize(("last_line", "code"), [("del sys.kept", 1), ("sys.kept.lost", 0)])
 def test_a_block_raises_for_a_dropped_result_and_the_script_can_catch_that(last_line, code):
     command = [sys.executable, "-c", LOSES + CATCHES + last_line]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)

@@ -7,7 +7,6 @@ from tests.verdicts.variants import SYSTEMS, play_variant
 
 
 @pytest.mark.parametrize("seed", one_in(6, range(2, len(SYSTEMS), 2)))
-@pytest.mark.long
 def test_a_variant_keeps_the_verdict_of_its_system(seed):
     name, word, verdict = play_variant(seed)
     assert verdict.word == word, f"{name}: {verdict}"

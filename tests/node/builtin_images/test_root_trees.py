@@ -14,7 +14,6 @@ from shoal.node.builtin_images import machine, programs, small_images, tools
 from shoal.node.builtin_images.root_trees import MountableRootFileSystem, builtin_root_file_system
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
-from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -98,7 +97,7 @@ def run(tree: MountableRootFileSystem, folder: Path, script: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("image", one_in(3, catalogue.built_in_image_names()))
+@pytest.mark.parametrize("image", catalogue.built_in_image_names())
 @pytest.mark.long
 async def test_every_image_says_that_it_is_not_the_original(image: str, cache: Path, folder: Path) -> None:
     said = run(await tree_of(image, cache), folder, ". /etc/os-release; echo $PRETTY_NAME")

@@ -12,7 +12,6 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from tests.shoal.course.maelstrom.runs import PROGRAMS
-from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 SCENARIO = """
@@ -42,9 +41,7 @@ def assert_files_say(word):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("number", "send"), one_in(2, [(signal.SIGINT, os.killpg), (signal.SIGTERM, os.kill)])
-)
+@pytest.mark.parametrize(("number", "send"), [(signal.SIGINT, os.killpg), (signal.SIGTERM, os.kill)])
 @pytest.mark.parametrize(
     "command",
     [

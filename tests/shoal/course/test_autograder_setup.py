@@ -13,7 +13,6 @@ from shoal.cluster.live.etcd_binary import is_free_of_data_loss_bugs
 from shoal.course.loading.load import find, load
 from shoal.course.teacher.autograder import write_autograder
 from shoal.system.machine.program_versions import parse_version
-from tests.support.choice import one_in
 from tests.support.sources import ROOT
 
 pytestmark = pytest.mark.slow
@@ -75,7 +74,7 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
 
 @pytest.mark.parametrize(
     ("lab", "installed"),
-    one_in(2, [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})]),
+    [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})],
 )
 @pytest.mark.long
 def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path: Path) -> None:

@@ -42,7 +42,6 @@ def lost_by(lab: str, name: str, text: str) -> str:
         long=list(MISTAKES)[::6],
     ),
 )
-@pytest.mark.long
 def test_each_planted_mistake_gets_its_reason(name: str, tmp_path: Path) -> None:
     """Plays only the runs that can give the reason. `shoal lab verify` plays all, which takes minutes."""
     folder, wrong = MISTAKES[name]

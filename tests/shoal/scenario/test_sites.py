@@ -16,7 +16,7 @@ from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.topology import topology_of
-from tests.support.choice import for_releases, sampled
+from tests.support.choice import for_releases
 from tests.support.idle_faults import allowing_idle_faults
 
 TWO = "title: t\nsites: {eu: 2, us: 1}\n"
@@ -204,7 +204,7 @@ timeline: [{{at: 0s, do: expect, from: in-eu, to: in-us, throughput: 500000}}]""
     assert play(parse(text), 0).result.failures == ()
 
 
-@pytest.mark.parametrize("seed", [*sampled((3, 4, 5), "5"), *for_releases((0, 1, 2, *range(6, 20)))])
+@pytest.mark.parametrize("seed", [*(3, 4, 5), *for_releases((0, 1, 2, *range(6, 20)))])
 @pytest.mark.long
 def test_the_swarm_survives_random_faults_across_far_sites(seed):
     text = f"""{THREE}etcd_site: {("asia", "eu", "us")[seed % 3]}

@@ -10,7 +10,7 @@ from shoal.trial.report.formats import as_json, as_junit
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Web, add_and_count, jobs, new_name, notes, request, worker
 from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, now, unexplained_of
-from tests.support.choice import for_releases, sampled
+from tests.support.choice import for_releases
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.draw import check_pair, check_project
 from tests.tools.known_truth.projects.model import Batch, Daemon, Handler
@@ -255,7 +255,7 @@ def test_a_lock_whose_release_is_swallowed_is_an_error():
     assert "lasting-damage:web@POST-notes-_:SET" in exact_ids_of(result)
 
 
-@pytest.mark.parametrize("seed", sampled([*range(1, 21), 80, 483], "7", "8"))
+@pytest.mark.parametrize("seed", [*range(1, 13), 80, 483, *for_releases(range(13, 21))])
 @pytest.mark.long
 def test_a_generated_project_gets_its_true_verdict(seed):
     (checked,) = check_project(seed)
@@ -263,7 +263,7 @@ def test_a_generated_project_gets_its_true_verdict(seed):
     assert (checked.word != "passed", checked.is_named) == (is_wrong, is_wrong), checked.description
 
 
-@pytest.mark.parametrize("seed", [1, *for_releases([2, 3])])
+@pytest.mark.parametrize("seed", [1, *[2, 3]])
 @pytest.mark.release
 def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
     checks = check_pair(seed)

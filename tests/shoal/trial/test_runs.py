@@ -25,7 +25,6 @@ from tests.shoal.trial.applications import Idempotent, Web, add_and_count, jobs,
 from tests.shoal.trial.simulated import Service, ids_of, now
 from tests.shoal.trial.test_recovery import exiting, wedging
 from tests.shoal.trial.test_wrong_data import Confirmed, Swallowing, TwoWrites, Unconfirmed, Undoing
-from tests.support.choice import one_in
 
 RETRY = "unsafe-retry:web:db:RPUSH"
 
@@ -117,17 +116,14 @@ def test_a_busy_machine_is_named_at_once_and_its_experiment_is_repeated_at_the_e
 
 @pytest.mark.parametrize(
     ("project", "experiment", "seen"),
-    one_in(
-        3,
-        [
-            (notes(Web.service(attempts=2)), "*lose reply to*", "web repeats RPUSH"),
-            (notes(Swallowing.service()), "*each RPUSH", "web reports success"),
-            (notes(TwoWrites.service()), "*each RPUSH", "web leaves POST"),
-            (notes(wedging()), "db: kill", "after the fault had ended"),
-            (notes(exiting(0, "on-failure")), "db: kill", "web exits"),
-            (jobs(worker(redelivers_after_s=math.inf)), "*kill during a job", "worker loses its job"),
-        ],
-    ),
+    [
+        (notes(Web.service(attempts=2)), "*lose reply to*", "web repeats RPUSH"),
+        (notes(Swallowing.service()), "*each RPUSH", "web reports success"),
+        (notes(TwoWrites.service()), "*each RPUSH", "web leaves POST"),
+        (notes(wedging()), "db: kill", "after the fault had ended"),
+        (notes(exiting(0, "on-failure")), "db: kill", "web exits"),
+        (jobs(worker(redelivers_after_s=math.inf)), "*kill during a job", "worker loses its job"),
+    ],
 )
 @pytest.mark.long
 def test_what_is_seen_on_a_machine_that_stays_busy_is_undecided(project, experiment, seen):

@@ -157,7 +157,7 @@ async def test_two_views_have_their_own_ports_and_the_files_of_the_snapshot(tmp_
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("crun")
-@pytest.mark.parametrize("is_killed", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.parametrize("is_killed", [False, True])
 @pytest.mark.long
 def test_the_daemons_of_a_view_end_with_it_and_her_own_processes_stay(tmp_path, folder, is_killed):
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}

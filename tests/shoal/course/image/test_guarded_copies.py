@@ -141,7 +141,7 @@ def run(tmp_path: Path, arguments, tests: str, submitted: dict[str, str], *, is_
     return {name.rpartition(".")[2]: case.outcome for name, case in record.cases.items()}, done.returncode
 
 
-@pytest.mark.parametrize("runner", [UNITTEST, pytest.param(PYTEST, marks=pytest.mark.long)])
+@pytest.mark.parametrize("runner", [UNITTEST, PYTEST])
 @pytest.mark.long
 def test_an_honest_module_passes(runner, tmp_path: Path) -> None:
     files = {

@@ -10,7 +10,6 @@ from shoal.course.maelstrom.faults import KINDS, FaultStepGenerator
 from shoal.judge import History
 from tests.shoal.course.maelstrom.runs import run
 from tests.shoal.course.maelstrom.test_command import typed
-from tests.support.choice import sampled
 
 pytestmark = pytest.mark.slow
 
@@ -60,7 +59,7 @@ def test_a_lull_does_not_hide_that_the_other_faults_touched_nothing():
 
 @pytest.mark.parametrize(
     "kind",
-    sampled(KINDS, "hold", "retry", "partition-point", "late-copy", "lull", "crash-point"),
+    KINDS,
 )
 @pytest.mark.long
 def test_each_kind_of_fault_is_counted(kind):

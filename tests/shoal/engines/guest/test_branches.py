@@ -35,6 +35,7 @@ def running(folder, command):
     return load_scenario_and_choose_engine(folder / "it.yaml")[0]
 
 
+@pytest.mark.release
 def test_branches_of_c_go_and_java_equal_their_runs_from_boot(sh):
     branches, differences = zip(*compare(sh.folder, (4, 5)), strict=True)
     assert differences == ("", "")

@@ -38,6 +38,7 @@ timeline:
 """
 
 
+@pytest.mark.release
 def test_a_digest_and_a_build_give_the_same_images_each_time(sh, docker_cli):
     (project := sh.folder / "project").mkdir()
     with real_registry(sh.folder / "registry") as address:

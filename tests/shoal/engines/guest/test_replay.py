@@ -71,6 +71,7 @@ def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
         assert right == pytest.approx([1.0] * len(right), abs=0.01)
 
 
+@pytest.mark.release
 def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     (sh.folder / "right.yaml").write_text(LOCK)
     (sh.folder / "skewed.yaml").write_text(LOCK + SKEW)

@@ -7,6 +7,7 @@ from tests.support.varied_project import write_project
 pytestmark = pytest.mark.long
 
 
+@pytest.mark.release
 def test_a_search_reaches_the_second_value(sh):
     write_project(sh.folder)
     result = sh.sim("it.yaml --seeds 3-4", 1)

@@ -30,8 +30,8 @@ services:
 @pytest.mark.usefixtures("crun", "docker_cli")
 def test_pre_stop_hooks_run(tmp_path, monkeypatch):
     command = (str(Path(sys.executable).with_name("docker-compose")),)  # Debian's Compose has no hooks yet
-    for module in "compose_files", "compose.runner":
-        monkeypatch.setattr(f"shoal.engines.live.{module}.compose_command", lambda: command)
+    for module in "docker.compose.program.project_files", "engines.live.compose.runner":
+        monkeypatch.setattr(f"shoal.{module}.compose_command", lambda: command)
     (file := tmp_path / "compose.yaml").write_text(PROJECT)
     scenario = Scenario(title="", nodes=1, compose=str(file))
     project = DeployableComposeProject.from_compose_model(read_model(file), scenario)

@@ -6,7 +6,6 @@ import re
 import pytest
 
 from tests.shoal.engines.search.searches import REGISTER, SET, as_json, scenario_file, server, shoal
-from tests.support.choice import one_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 LONG_CHAOS = [{"containers": ["db"], "until": "1m", "without": ["pause"]}]
@@ -62,7 +61,7 @@ def test_named_rate_is_kept(tmp_path):
     assert len(operations_of(tmp_path, every="50ms")) == pytest.approx(320, abs=4)
 
 
-@pytest.mark.parametrize(("start_s", "waits"), one_in(2, [(5.4, [2, 7.4]), (0, [2, 2, 3, 4])]))
+@pytest.mark.parametrize(("start_s", "waits"), [(5.4, [2, 7.4]), (0, [2, 2, 3, 4])])
 @pytest.mark.long
 def test_restarted_client_gets_only_the_time_that_its_start_needs(tmp_path, start_s, waits):
     program = f"""

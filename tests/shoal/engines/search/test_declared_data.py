@@ -3,7 +3,6 @@
 import pytest
 
 from tests.shoal.engines.search.searches import as_json, scenario_file, server, shoal
-from tests.support.choice import one_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 ROLE = {"role": {"containers": ["db"], "command": ["echo", "leader"]}}
@@ -18,17 +17,14 @@ while True:
 
 @pytest.mark.parametrize(
     "keys",
-    one_in(
-        3,
-        [
-            {"chaos": [{"containers": ["db"], "until": "4s"}]},
-            {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
-            {
-                "chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}],
-                "watch": ROLE,
-            },
-        ],
-    ),
+    [
+        {"chaos": [{"containers": ["db"], "until": "4s"}]},
+        {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
+        {
+            "chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}],
+            "watch": ROLE,
+        },
+    ],
     ids=["container", "host", "role"],
 )
 @pytest.mark.long
@@ -64,18 +60,15 @@ def test_file_that_is_rewritten_in_place_is_lost_at_a_crash_point(tmp_path):
 
 @pytest.mark.parametrize(
     ("other", "targets", "reason"),
-    one_in(
-        2,
-        [
-            (server(), ["db"], "other has `data`, but gets no power failures or crash points"),
-            ({"on": "node-1", "data": "/data"}, ["db", "other"], "only the disk calls of Python programs"),
-            (
-                server() | {"command": ["python", "-c", C_LIBRARY]},
-                ["db", "other"],
-                "a C library writes to /data",
-            ),
-        ],
-    ),
+    [
+        (server(), ["db"], "other has `data`, but gets no power failures or crash points"),
+        ({"on": "node-1", "data": "/data"}, ["db", "other"], "only the disk calls of Python programs"),
+        (
+            server() | {"command": ["python", "-c", C_LIBRARY]},
+            ["db", "other"],
+            "a C library writes to /data",
+        ),
+    ],
     ids=["no target", "stub", "C library"],
 )
 @pytest.mark.long

@@ -1,6 +1,6 @@
 """CPython's own tests of its network modules pass inside a container, on virtual time.
 
-They come with Python; Debian has them in a package of their own, such as libpython3.11-testsuite. The tables
+They come with Python; Debian has them in a package of their own, such as libpython3.15-testsuite. The tables
 say which ones fail here, and why. A table must be exact: a test that fails is in it, and a test that is in it
 fails, if this version of Python has it.
 """
@@ -76,7 +76,7 @@ def standard_tests() -> None:
 
 @pytest.mark.usefixtures("standard_tests")
 @pytest.mark.parametrize("module", FAILS)
-@pytest.mark.long
+@pytest.mark.release
 def test_pythons_own_tests_pass(play_programs: Play, module: str) -> None:
     async def story(computers: Computers) -> Outcome:
         return await computers.run("node-1", RUNNER, f"test.{module}", *NOT_BEGUN.get(module, ()))
