@@ -164,9 +164,10 @@ def test_a_power_failure_that_cannot_wait_for_syncs_leaves_the_run_undecided(hos
 def test_the_time_of_a_power_failure_is_after_its_preparation(swarm: shoal.Swarm, monkeypatch) -> None:
     ask = LiveDiskFaultInjector._refresh_containers
 
-    async def slow(*arguments):
-        await asyncio.sleep(1)
-        return await ask(*arguments)
+    async def slow(injector, node):
+        if node not in injector._away:  # else no host is asked
+            await asyncio.sleep(1)
+        await ask(injector, node)
 
     monkeypatch.setattr(LiveDiskFaultInjector, "_refresh_containers", slow)
     swarm.run("db", "sh", "-c", "while echo 1 | tee /data/f; do sleep 0.05; done", data="/data")
