@@ -136,6 +136,17 @@ def test_a_fault_hits_only_the_chosen_call(kind, heard, executed, outcome, follo
     on_pair(check, follows=follows)
 
 
+def test_two_faults_for_the_same_kind_of_call_hit_one_call_each() -> None:
+    async def check(pair: Pair) -> None:
+        pair.inject(LostRequest("POST", times=1))
+        pair.inject(ForgedAnswer("POST", times=1, status=503))
+        heard = [await ask(await pair.connect(), body) for body in (b"a", b"b", b"c")]
+        assert set(heard[:2]) == {b"reset", b"HTTP/1.1 503 Service Unavailable"}
+        assert pair.executed == [b"c"]
+
+    on_pair(check)
+
+
 @pytest.mark.parametrize("size", one_in(2, [1, 600_000]))
 def test_a_held_reply_arrives_as_soon_as_its_fault_expires(size: int) -> None:
     async def check(pair: Pair) -> None:

@@ -35,6 +35,18 @@ def test_a_volume_is_shared_and_outlives_containers_and_a_crash() -> None:
     play(scenario, nodes=1, swarm=False)
 
 
+def test_an_anonymous_volume_goes_only_with_the_last_container_that_mounts_it() -> None:
+    async def scenario(world: World) -> None:
+        await created(world, "c1", Volumes={"/data": {}})
+        await created(world, "c2", HostConfig={"VolumesFrom": ["c1"]})
+        await ask(world, "DELETE", "/containers/c1?v=1")
+        assert len((await ask(world, "GET", "/volumes"))["Volumes"]) == 1
+        await ask(world, "DELETE", "/containers/c2?v=1")
+        assert not (await ask(world, "GET", "/volumes"))["Volumes"]
+
+    play(scenario, nodes=1, swarm=False)
+
+
 def test_an_empty_volume_gets_the_files_of_the_image() -> None:
     async def scenario(world: World) -> None:
         assert "root" in (await says(world, "cat /etc/passwd; touch /etc/mine", "conf:/etc"))[0]

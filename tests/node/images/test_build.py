@@ -233,6 +233,19 @@ def test_a_mount_leaves_no_folders_above_it(sh: Terminal, build: Build) -> None:
     assert sh("docker run --rm built stat -c %a /d/old") == "700"
 
 
+@pytest.mark.long
+def test_a_cache_mount_has_the_owner_and_mode_that_its_step_asks_for(sh: Terminal, build: Build) -> None:
+    build(
+        """
+        FROM base
+        RUN --mount=type=cache,target=/owned stat -c %u:%g:%a /owned >>/said
+        RUN --mount=type=cache,target=/owned,uid=1000,gid=2000 stat -c %u:%g:%a /owned >>/said
+        RUN --mount=type=cache,target=/owned,mode=700 stat -c %u:%g:%a /owned >>/said
+    """
+    )
+    assert sh("docker run --rm built cat /said").split() == ["0:0:755", "1000:2000:755", "0:0:700"]
+
+
 def test_a_working_directory_has_the_group_of_its_user(sh: Terminal, build: Build) -> None:
     build("FROM base\nUSER 1001\nWORKDIR /a\nUSER 1000\nWORKDIR /b")
     assert sh("docker run --rm built stat -c %u:%g /a /b") == "1001:0\n1000:2000"

@@ -141,6 +141,18 @@ def test_nobody_listens_connection_refused() -> None:
     in_a_room(scenario)
 
 
+def test_a_datagram_to_nobody_ends_with_no_route_to_host() -> None:
+    async def scenario(room: Room) -> None:
+        client = room.sandbox("a").udp_socket()
+        client.connect("10.0.1.99", 9)
+        client.send(b"hello")
+        with pytest.raises(OSError, match="No route to host"):
+            await soon(client.receive())
+        assert room.clock.now() == 3.0
+
+    in_a_room(scenario)
+
+
 def test_an_embedded_server_answers_at_once() -> None:
     async def scenario(room: Room) -> None:
         a = room.sandbox("a")

@@ -7,11 +7,12 @@ from msgspec.structs import replace
 
 from shoal.course.checks.program_checks import StudentProgramChecker, config_and_seed_for_repetition
 from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
-from shoal.course.grade import run_lab_checks
-from shoal.course.lab import LabError
+from shoal.course.grade import ConditionOutcome, failed_condition_verdict, run_lab_checks
+from shoal.course.lab import Condition, Lab, LabCheck, LabError
 from shoal.course.loading.load import LABS, LabFile, built_in_labs, find, load
 from shoal.course.submissions import write_files
 from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files, wrong_answers
+from shoal.judge.verdict import Verdict
 
 
 def mark_in(run, lab_name, changes, tmp_path, seed=0):
@@ -136,6 +137,15 @@ def test_each_lab_checks_progress_after_long_faults_that_its_text_announces(fold
     runs = [lab.runs[condition.run] for condition in lab.all_check_conditions()]
     assert any(run.recovery and "lull" in run.nemesis for run in runs)
     assert re.search(r"many\sminutes", (folder / "text.md").read_text())
+
+
+@pytest.mark.parametrize("needs", [("open", "wrong"), ("wrong", "open")])
+def test_a_check_that_needs_a_failed_one_is_lost_although_another_is_undecided(needs):
+    verdicts = {"open": Verdict(undecided=("a limit",)), "wrong": failed_condition_verdict("stale")}
+    checks = [LabCheck(name=name, points=1, conditions=(Condition(run=name),)) for name in verdicts]
+    lab = Lab(title="t", checks=(*checks, replace(checks[0], name="last", needs=needs)))
+    *_, mark = run_lab_checks(lab, {}, lambda condition: ConditionOutcome(verdicts[condition.run]))
+    assert (mark.shown_points, mark.why) == ("0", 'Not checked, because "wrong" fails.')
 
 
 def test_tries_take_the_sizes_in_turn():

@@ -75,6 +75,12 @@ def test_a_stale_register_breaks_real_time_and_the_writers_session(reader, word)
     assert found.verdict("serializable")
 
 
+def test_a_stale_register_is_not_called_a_cycle_of_writes():
+    history = as_registers([txn("x+1"), txn("x+2", 2), replace(txn("x=1", 4), client="bob")])
+    found = judge_isolation(history, has_lists=False)
+    assert [anomaly.name for anomaly in found.anomalies] == ["G-single-realtime"]
+
+
 def test_reads_order_concurrent_writes_of_a_register():
     history = as_registers([txn("x+1"), txn("x+2"), txn("x=1", 2), txn("x=2", 4)])
     assert judge_isolation(history, has_lists=False).verdict("strict-serializable").word == "failed"

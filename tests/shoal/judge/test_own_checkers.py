@@ -194,6 +194,16 @@ def test_a_mistake_is_one_sentence(sentence):
     assert str(linearizable(operations, model)) == sentence
 
 
+@pytest.mark.parametrize(("begin", "word"), [(5, "passed"), (9, "failed")])
+def test_an_unanswered_dequeue_may_take_the_item_until_the_empty_dequeue_ends(begin, word):
+    operations = [
+        asked("a enqueue n1 1 2", 7),
+        asked("a dequeue n1 3 8"),
+        asked(f"b dequeue n1 {begin} 10", None, None, UNKNOWN),
+    ]
+    assert linearizable(operations, Queue()).word == word
+
+
 @pytest.mark.parametrize(
     ("model", "write"), [(Set(), "add"), (Counter(), "add"), (Queue(), "enqueue"), (Register(), "write")]
 )

@@ -37,6 +37,12 @@ def test_an_accepted_outage_excuses_no_lost_write():
     assert with_accepted_failures(failed(outage, LOSS), [failure_id(outage)]).verdict.findings == (LOSS,)
 
 
+@pytest.mark.parametrize(("at", "word"), [(4, "failed"), (6, "undecided")])
+def test_an_accepted_outage_excuses_only_the_steps_that_fail_after_it(at, word):
+    outage, step = Finding("recovery", "it is down", 5, subject="web"), Finding("step", "no answer", at)
+    assert with_accepted_failures(failed(outage, step), [failure_id(outage)]).verdict.word == word
+
+
 @pytest.mark.parametrize(("changes", "steps"), [({}, (3,)), ({"hits": 0}, ()), ({"at": 13}, ())])
 def test_a_delay_is_blamed_only_if_it_can_have_hit_the_lost_write(changes, steps):
     result = causes.with_cause_from_evidence(failed(LOSS, faults=(structs.replace(DELAY, **changes),)), ())

@@ -9,7 +9,7 @@ import pytest
 
 from shoal.cluster.calls.entries import Link
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence import breakage, jobs, lost_writes, retries, waits
+from shoal.trial.evidence import answers, breakage, jobs, lost_writes, retries, waits
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.evidence.usual import UsualCalls
@@ -76,6 +76,16 @@ def test_false_success_needs_the_usual_answer_and_a_failed_test(status, later, p
     assert lost_writes.request_reported_as_done(faulted, usual.sites[1], usual) is (
         request if is_reported else None
     )
+
+
+@pytest.mark.parametrize("status", ["404", "410"])
+@pytest.mark.parametrize(
+    ("kind", "inner", "admits_trouble"), [("POST /notes", "RPUSH", True), ("GET /notes", "LRANGE", False)]
+)
+def test_not_found_after_a_failed_call_admits_trouble_only_for_a_write(kind, inner, admits_trouble, status):
+    request = call(">web", kind, 0, 5, status)
+    run = run_of(request, call("web>db", inner, 1, 2, "broken", fault="f"), problem="failed")
+    assert answers.declined_requests(run, usual_notes()) == ([request] if admits_trouble else [])
 
 
 def test_an_error_in_the_body_is_no_success():

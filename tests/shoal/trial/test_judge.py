@@ -96,7 +96,7 @@ def breakage(*controls, **fields):
 
 def exited(at=20.5, since=10.0, doubt="", **fields):
     """Return an exit of web, which runs again. A fault has reached it from 20 to 21 s."""
-    end = ProgramExit(started=0.0, at=at, **{"code": 1} | fields)
+    end = ProgramExit(at=at, **{"started": 0.0, "code": 1} | fields)
     web = Program(name="web", is_in_project=True, restart="always", exits=(end,), running_since=at + 1)
     fault = Disturbance(what="lose-reply", began=20.0, ended=21.0, targets=frozenset({"web"}))
     facts = Facts(
@@ -154,6 +154,10 @@ def exited(at=20.5, since=10.0, doubt="", **fields):
 )
 def test_a_finding_needs_its_control_its_second_try_and_a_sound_machine(observation, expected):
     assert judged(observation) == expected
+
+
+def test_a_program_that_starts_during_a_fault_may_exit_and_rely_on_its_restart_policy():
+    assert judged(exited(started=20.2)) == "nothing"
 
 
 def test_what_an_option_asks_for_must_have_been_seen():
