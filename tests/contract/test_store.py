@@ -163,6 +163,7 @@ async def test_the_biggest_transaction_fits(bench: Bench) -> None:
 # -- leases ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 async def test_a_lease_takes_its_keys_along_when_it_ends(bench: Bench) -> None:
     lease = await bench.store.grant(bench.shortest_ttl_s)
     revision = await put(bench.store, "leased", b"", lease)

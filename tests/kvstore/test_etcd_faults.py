@@ -68,6 +68,7 @@ async def test_with_nobody_listening_every_operation_is_unavailable() -> None:
     await store.close()
 
 
+@pytest.mark.long
 async def test_a_change_after_etcd_was_killed_is_unavailable_not_unknown(
     etcd: EtcdProcess, store: EtcdStore
 ) -> None:

@@ -190,6 +190,7 @@ def test_options_of_the_users_test_folder_are_known(pytester: pytest.Pytester) -
     pytester.runpytest("--seeds", "0-2", "--colour", "red").assert_outcomes(passed=3)
 
 
+@pytest.mark.long
 def test_other_tests_load_nothing_of_shoal(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """

@@ -46,6 +46,7 @@ def test_a_loss_after_the_end_of_a_fault_does_not_clear_that_fault():
     assert "An earlier fault may have prepared it" in message
 
 
+@pytest.mark.long
 def test_a_loss_that_only_coincides_with_a_kill_is_not_blamed_on_it():
     store = store_with_three_kills("forgets by itself")
     store.by_itself_s = 3.5
@@ -55,6 +56,7 @@ def test_a_loss_that_only_coincides_with_a_kill_is_not_blamed_on_it():
     assert "This failure also comes without any fault" in store.output()
 
 
+@pytest.mark.long
 def test_a_fault_that_only_reveals_the_damage_is_not_the_cause():
     store = store_with_three_kills("forgets at the next start")
     store.cause = [1, 2]
@@ -105,18 +107,21 @@ def test_a_run_without_a_fault_does_not_wait_long_for_its_effect():
     assert not result.verdict.findings
 
 
+@pytest.mark.long
 def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():
     store = store_with_three_kills("forgets the oldest")
     store.timeline, store.cause, store.clients = store.timeline[1:], [0], 2
     assert store.named_by_runs() == "right"
 
 
+@pytest.mark.long
 def test_writes_that_resume_in_time_and_then_break_for_good_fail_the_run():
     store = store_with_three_kills("breaks by itself")
     store.clients, store.by_itself_s = 2, 7
     assert store.named_by_runs() == "none"
 
 
+@pytest.mark.long
 def test_the_events_and_the_logs_are_those_of_the_harm():
     evidence = store_with_three_kills("forgets all").output().partition("What happened before:")[2]
     assert 'The cause: "docker kill db for 900ms" at 3.0 s' in evidence

@@ -183,12 +183,14 @@ def test_every_front_end_has_the_true_verdict(case, seed, tmp_path):
 
 
 @pytest.mark.parametrize("given", [("set", "has a hole", 0), ("log", "reverses", 0), ("set", "forgets", 0)])
+@pytest.mark.long
 def test_replicas_may_differ_but_not_lose_writes(given, tmp_path):
     words, *_ = with_final_reads(given, tmp_path, may_differ=True)
     assert words == {name: {"failed" if "forgets" in given else "passed"} for name in words}
 
 
 @pytest.mark.parametrize("behaviour", ["lags", "has a hole"])
+@pytest.mark.long
 def test_late_additions_to_a_counter_are_not_taken_for_markers(behaviour, tmp_path):
     def view(store, replica, key, since_stop_s):
         """Lack as many additions as the other two replicas write in one round of markers."""
@@ -206,6 +208,7 @@ def test_late_additions_to_a_counter_are_not_taken_for_markers(behaviour, tmp_pa
 
 
 @pytest.mark.parametrize("model", REGISTERS)
+@pytest.mark.long
 def test_no_marker_overwrites_the_only_register(model, tmp_path):
     words, _, exported = with_final_reads((model, "has a hole", 0), tmp_path, keys=1)
     assert words == {name: {"failed"} for name in words}

@@ -101,6 +101,7 @@ timeline:
         ((2, 4), "passed"),  # the fault alone has stopped the answers
     ],
 )
+@pytest.mark.long
 def test_a_workload_without_answers_on_a_busy_machine_has_not_survived_the_fault(busy, word, monkeypatch):
     def begin_busy(parties, *arguments, begin=FailureCauseClassifier.__init__, **options):
         begin(parties, *arguments, **options)

@@ -106,6 +106,7 @@ def test_shared_second(shared): assert shared.lost and at_import.lost
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_an_unread_failure_fails_its_own_test_and_no_other(pytester):
     pytester.makepyfile(LOSES + TESTS)
     done = pytester.runpytest_subprocess("-p", "no:asyncio", "--shoal-seeds", "0-1")

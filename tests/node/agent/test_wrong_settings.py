@@ -89,11 +89,13 @@ def test_a_setting_in_a_file(tmp_path, monkeypatch, capsys, settings: dict[str, 
         ("[]", 'node.json: expected settings such as {"name": "node-1"}'),
     ],
 )
+@pytest.mark.long
 def test_a_file_that_has_no_settings(tmp_path: Path, text: str, said: str) -> None:
     (line,) = refused(tmp_path, text, {})
     assert line.startswith(said)
 
 
+@pytest.mark.long
 def test_everything_that_is_wrong_is_reported_at_once_as_it_was_written(tmp_path: Path) -> None:
     variables = {"SHOAL_NODE_LEASE_S": "soon", "SHOAL_NODE_LAN_ADRESS": "10.0.0.1/8"}
     said = refused(tmp_path, {"role": "king"}, variables, "--cable-port", "zero", "--contol-port=1")
@@ -107,6 +109,7 @@ def test_everything_that_is_wrong_is_reported_at_once_as_it_was_written(tmp_path
     ]
 
 
+@pytest.mark.long
 def test_what_is_written_later_counts_and_what_it_replaces_is_not_looked_at(tmp_path: Path) -> None:
     said = refused(tmp_path, {**RIGHT, "role": "king"}, {"SHOAL_NODE_ROLE": "worker"}, "--lease-s", "0")
     assert said == ['--lease-s: expected a number between 0.5 and 600 seconds, got "0"']

@@ -143,6 +143,7 @@ async def prepared(world: World) -> None:
     await settle(world)
 
 
+@pytest.mark.long
 def test_bodies_that_are_none_on_every_route() -> None:
     async def scenario(world: World) -> None:
         await prepared(world)

@@ -252,6 +252,7 @@ async def test_top(app: EngineApiApp) -> None:
     )
 
 
+@pytest.mark.long
 async def test_stats_come_once_or_every_second(app: EngineApiApp) -> None:
     await running(app, "c1")
     _, once = await ask(app, "GET", "/containers/c1/stats?stream=0")

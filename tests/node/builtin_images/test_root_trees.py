@@ -178,6 +178,7 @@ async def test_downloaded_programs_work(
     assert expected in run(tree, folder, script)
 
 
+@pytest.mark.long
 async def test_a_container_sees_programs_of_the_machine_but_nothing_of_its_people(
     cache: Path, folder: Path
 ) -> None:
@@ -214,6 +215,7 @@ async def test_nginx_serves_its_folder_and_tells_who_asked(cache: Path, folder: 
     assert any(line.startswith("127.0.0.1 - - [") for line in said), "the access log is the program's output"
 
 
+@pytest.mark.long
 async def test_whoami_shows_names_and_the_request(cache: Path, folder: Path) -> None:
     need(BUSYBOX)
     script = """

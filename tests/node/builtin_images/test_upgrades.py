@@ -17,6 +17,7 @@ pytestmark = pytest.mark.slow
         ("nicolaka/netshoot", "busybox"),
     ],
 )
+@pytest.mark.long
 async def test_an_image_follows_an_upgrade(name, program, tmp_path, monkeypatch):
     for file in ("busybox", "redis-server", "redis-cli", "iperf3", "libown.so"):
         (tmp_path / file).write_text("#!/bin/sh\necho sh")

@@ -209,6 +209,7 @@ def test_long_messages_are_not_kept(turns, protocol):
     assert reader.protocol == protocol
 
 
+@pytest.mark.long
 def test_too_many_open_calls_make_a_connection_opaque():
     assert talk(b"GET a\r\n" * (MAX_OPEN_CALLS + 9), b"+\r\n") == ["unknown", *["GET: ok"] * MAX_OPEN_CALLS]
 

@@ -246,6 +246,7 @@ def test_a_delay_applies_once_on_every_path_in_the_directions_that_it_names() ->
     play(scenario)
 
 
+@pytest.mark.long
 def test_a_cut_holds_for_the_first_packet_and_for_fragments() -> None:
     async def scenario(world: World) -> None:
         wrong = []
@@ -272,6 +273,7 @@ async def connection(world: World, path: Path) -> AsyncIterator[tuple]:
     server.abort()
 
 
+@pytest.mark.long
 def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets() -> None:
     async def scenario(world: World) -> None:
         wrong = []
@@ -294,6 +296,7 @@ def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets
     play(scenario)
 
 
+@pytest.mark.long
 def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
     async def scenario(world: World) -> None:
         wrong = []

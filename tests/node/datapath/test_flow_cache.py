@@ -85,6 +85,7 @@ def play(seed, *, is_cached):
 
 
 @pytest.mark.parametrize("flows_max", [1, flow_cache.FLOWS_MAX])
+@pytest.mark.long
 def test_frames_and_counters_are_the_same_with_and_without_the_cache(monkeypatch, flows_max):
     monkeypatch.setattr(flow_cache, "FLOWS_MAX", flows_max)
     for seed in range(15):

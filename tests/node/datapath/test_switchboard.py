@@ -295,6 +295,7 @@ actions = st.one_of(
 
 @settings(max_examples=200)
 @given(st.lists(actions, max_size=40), st.booleans(), st.booleans())
+@pytest.mark.long
 def test_every_frame_is_accounted_for_and_none_crosses_segments(script, flood, accepts) -> None:  # type: ignore[no-untyped-def]
     node = Node("127.0.0.2")
     node.accepts = accepts

@@ -63,6 +63,7 @@ def test_a_lease_that_is_rarely_renewed_in_etcd_stays_and_still_ends_in_time(tmp
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_node_that_was_paused_learns_at_once_that_its_lease_is_revoked(tmp_path):
     async def play():
         cluster = InMemoryEtcd(time.monotonic)

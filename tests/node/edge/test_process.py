@@ -200,6 +200,7 @@ async def test_a_node_in_a_container_logs_to_standard_output_and_its_level_can_b
     assert not (place.directory / "node.log").exists()
 
 
+@pytest.mark.long
 async def test_a_wrong_setting_is_a_wrong_use(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:

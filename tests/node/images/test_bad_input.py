@@ -34,6 +34,7 @@ def refused(sh: Terminal, registry: FaultyRegistry) -> str:
     return said
 
 
+@pytest.mark.long
 def test_no_link_or_device_of_a_layer_leads_out(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "victim").write_text("mine")
     layer = archive(

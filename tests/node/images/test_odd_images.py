@@ -34,6 +34,7 @@ def pulled(sh, name, options=""):
     return sh(f"docker pull -q {options} {name} >/dev/null; docker inspect -f '{{{{.Id}}}}' {name}")
 
 
+@pytest.mark.long
 def test_a_known_manifest_is_not_fetched_again(sh):
     gets = []
 

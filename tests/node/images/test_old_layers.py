@@ -100,6 +100,7 @@ def test_the_archive_for_the_guest_goes_with_its_layer(tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_host_deletes_replaced_builds_and_keeps_the_last_one_cached(sh, tmp_path):
     (tmp_path / "Dockerfile").write_text(
         "FROM scratch AS unnamed\nCOPY version /\nFROM base\nCOPY --from=unnamed / /x"

@@ -107,6 +107,7 @@ def test_a_padded_file_is_never_longer_than_its_stored_header(tmp_path: Path, mo
     assert {is_marked for files, is_marked in strict if files.startswith("a=\0")} == {True}
 
 
+@pytest.mark.long
 def test_the_names_are_those_of_one_moment_since_the_last_sync(tmp_path: Path, monkeypatch) -> None:
     power, taken_back = Power(monkeypatch), 0
     for seed in range(60):

@@ -67,6 +67,7 @@ def attempt(directory: Path, *before: str, path: str = "") -> str:
     return done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_an_ordinary_user_without_further_ids_gets_networks(
     tmp_path: Path, namespaces: None, crun: str
 ) -> None:

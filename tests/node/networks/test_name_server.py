@@ -180,6 +180,7 @@ def test_no_more_than_three_servers_are_asked() -> None:
     play(scenario, nodes=1)
 
 
+@pytest.mark.long
 def test_no_more_than_a_thousand_questions_wait_for_others_at_once() -> None:
     async def scenario(world: World) -> None:
         asking = await client(world, "172.19.0.9")

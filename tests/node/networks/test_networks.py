@@ -146,6 +146,7 @@ def test_of_two_that_want_one_address_at_once_one_gets_it() -> None:
     play(scenario)
 
 
+@pytest.mark.long
 def test_no_address_is_given_twice_however_many_ask_at_once() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "app")

@@ -87,6 +87,7 @@ def test_it_serves_the_files_that_are_there_and_nothing_else() -> None:
     with_nginx(scenario)
 
 
+@pytest.mark.long
 def test_who_says_nothing_or_does_not_go_is_cut_off() -> None:
     async def scenario(world: World, client: Sandbox, address: str) -> None:
         async with called(client, address, 80) as slow:

@@ -1,8 +1,11 @@
 """A restart policy on a node whose clock is behind the leader's."""
 
+import pytest
+
 import shoal
 
 
+@pytest.mark.long
 def test_a_clock_that_is_behind_uses_up_no_restarts():
     with shoal.simulated(nodes=4) as swarm:
         swarm.do("clock-skew", on=["node-4"], offset="-10m", seconds=100)

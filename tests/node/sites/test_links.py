@@ -152,6 +152,7 @@ def test_loss_and_the_mtu_of_a_link_have_drops_of_their_own() -> None:
     play(scenario, nodes=4, topology=two_sites({"delay_s": 0.01, "loss": 0.2, "mtu": 1000}))
 
 
+@pytest.mark.long
 def test_jitter_of_a_link_keeps_its_mean_and_the_order_of_each_connection() -> None:
     async def scenario(world) -> None:
         await containers(world)

@@ -202,6 +202,7 @@ def translated(balancer: Balancer, data: bytes, now: float = 0.0) -> Any:
     st.integers(1, 65535),
     st.binary(min_size=4, max_size=4),
 )
+@pytest.mark.long
 def test_checksums_stay_right_both_ways(kind: Any, data: bytes, port: int, task: bytes) -> None:
     balancer, back_ends = table()
     back_ends.add_or_update(task, takes_new=True)

@@ -40,6 +40,7 @@ def piece(begin: int, end: int, *, more: bool = True, identification: int = 7) -
     options=st.sampled_from([b"", b"\x83\x03\x04\x00", b"\x01\x01\x07\x03\x04\x00\x00\x00"]),
     order=st.randoms(use_true_random=False),
 )
+@pytest.mark.long
 def test_what_was_cut_up_comes_together_in_any_order(
     size: int, mtu: int, options: bytes, order: random.Random
 ) -> None:
@@ -164,6 +165,7 @@ def test_memory_is_bounded_however_small_the_fragments_are() -> None:
 @given(
     st.lists(st.tuples(st.integers(0, 40), st.integers(0, 40), st.booleans(), st.integers(0, 1)), max_size=40)
 )
+@pytest.mark.long
 def test_junk_never_raises_and_every_fragment_is_accounted_for(
     pieces: list[tuple[int, int, bool, int]],
 ) -> None:

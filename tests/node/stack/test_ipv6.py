@@ -213,6 +213,7 @@ def test_link_local_packets_stay_on_their_link():
     assert (outer.frames, b.drops()) == ([], {"martian": 1})
 
 
+@pytest.mark.long
 def test_junk_raises_nothing_and_what_is_malformed_is_counted():
     rng, target = random.Random(27), Target()
     for _ in range(1500):

@@ -1,5 +1,6 @@
 """Whatever arrives, a stack neither raises nor loses count."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.inet import ICMP, IP, TCP, UDP
@@ -57,6 +58,7 @@ def test_random_payloads_in_frames_that_are_for_us(kind: bytes, payload: bytes) 
     st.integers(0, 90),
     st.booleans(),
 )
+@pytest.mark.long
 def test_changed_and_shortened_frames(
     frame: bytes, changes: list[tuple[int, int]], keep: int, forwarding: bool
 ) -> None:

@@ -195,6 +195,7 @@ async def test_nobody_listens_on_either_side(kernel: KernelPeer, ours) -> None: 
             await asyncio.get_running_loop().sock_connect(theirs, (OURS, 9))
 
 
+@pytest.mark.long
 async def test_who_does_not_read_is_not_flooded_and_loses_nothing(kernel: KernelPeer, ours) -> None:  # type: ignore[no-untyped-def]
     """Both windows close, are probed while they stand at zero, and open again."""
     sandbox, counters = ours
@@ -222,6 +223,7 @@ async def test_who_does_not_read_is_not_flooded_and_loses_nothing(kernel: Kernel
     assert counters.drops == {}
 
 
+@pytest.mark.long
 async def test_a_full_backlog_takes_no_more(kernel: KernelPeer, ours) -> None:  # type: ignore[no-untyped-def]
     sandbox, counters = ours
     loop = asyncio.get_running_loop()

@@ -105,6 +105,7 @@ def test_a_reply_that_nobody_waits_for_is_dropped_by_name() -> None:
     assert a.drops() == {"no_connection": 1}
 
 
+@pytest.mark.long
 def test_replies_that_nobody_reads_are_dropped_by_name() -> None:
     a, _, _ = pair()
     for _ in range(300):

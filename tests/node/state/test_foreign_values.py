@@ -73,6 +73,7 @@ async def use(world: World) -> None:
         assert answer.status < 300 or json.loads(answer.body)["message"]
 
 
+@pytest.mark.long
 def test_nothing_that_stands_in_the_store_breaks_a_node() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "app")

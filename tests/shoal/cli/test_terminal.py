@@ -62,6 +62,7 @@ def test_no_color_is_obeyed(monkeypatch: pytest.MonkeyPatch) -> None:
     assert printed(lambda: click.echo(styled("web", fg="green"))) == "web\n"
 
 
+@pytest.mark.long
 def test_a_key_of_a_scenario_cannot_write_to_the_terminal(tmp_path: Path) -> None:
     (tmp_path / "x.yaml").write_text('title: x\n"\\e]0;owned\\a\\u202e": 1\n')
     command = [sys.executable, "-m", "shoal", "scenario", "check", str(tmp_path / "x.yaml")]

@@ -109,6 +109,7 @@ def test_a_package_with_another_hash_is_refused(archive, tmp_path):
     assert list(tmp_path.glob("cache/**/etcd")) == []
 
 
+@pytest.mark.long
 def test_a_machine_needs_no_package_lists(tmp_path):
     shutil.rmtree(lists := tmp_path / "apt/var/lib/apt/lists")
     assert CHECKS["etcd"]().level == "ok"

@@ -58,6 +58,7 @@ def test_the_first_sound_one_wins_also_behind_a_broken_one(on_path):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 async def test_no_other_etcd_is_started_on_the_data_of_a_real_one(tmp_path, monkeypatch):
     real, path = choose_etcd_binary(), os.environ["PATH"]
     other = stand_in(tmp_path / "other", "etcd", "etcd Version: 3.99.0")

@@ -110,6 +110,7 @@ def test_a_copy_of_a_failed_request_must_not_succeed(tmp_path):
     assert mark_in("copies", "14", forgets_failures, tmp_path).why.startswith("Clients see one copy")
 
 
+@pytest.mark.long
 def test_the_rule_is_that_of_the_failed_request_and_costs_no_other_run(tmp_path):
     second_veto = [('states.get(message["txn"], "aborted") != "aborted"', 'message["txn"] in states')]
     mark = mark_in("veto", "18", second_veto, tmp_path / "first")

@@ -120,6 +120,7 @@ def test_a_teacher_hears_that_her_lab_misses_a_mistake(tmp_path: Path, docker_cl
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) -> None:
     mine = shutil.copytree(LABS / "template", tmp_path / "mine")
     misspelt = (

@@ -188,6 +188,7 @@ def test_a_lost_point_starts_no_kernel_build_unasked(
     assert "sudo apt install flex" in grade(unfinished).notes[0], "the teacher's grader tries it"
 
 
+@pytest.mark.long
 def test_a_check_that_needs_an_undecided_one_is_undecided(no_guest: None) -> None:
     found = grade(job("8", {"answer.sh": NO_STUB}))
     assert table(found)["Nothing else is harmed"] == ""

@@ -57,6 +57,7 @@ def test_an_old_attempt_beside_the_answer_costs_nothing(tmp_path, files, jails, 
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_machine_that_stalls_costs_no_point(tmp_path, monkeypatch, jails):
     write = RealTimeProgram.write_stdin
 
@@ -70,6 +71,7 @@ def test_a_machine_that_stalls_costs_no_point(tmp_path, monkeypatch, jails):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_node_that_needs_long_to_compute_loses_no_point(tmp_path, jails):
     busy = b"end = time.time() + 0.4\n    while time.time() < end: pass\n    time.sleep(0"
     assert first_mark(tmp_path, {"main": EXECUTABLE.replace(b"time.sleep(WAIT_S", busy)}, AT_ONCE).undecided

@@ -85,6 +85,7 @@ def test_a_wrong_record_is_refused_with_advice(tmp_path, changes, message):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_run_imports_no_driver_and_no_library_until_it_needs_one():
     code = "import sys, shoal.cli.main, shoal.runs.run\nprint(*sys.modules)"
     modules = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())

@@ -110,6 +110,7 @@ def test_a_script_that_passes_without_a_stub_is_undecided():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_test_that_passes_without_a_stub_is_undecided(tmp_path):
     source = "def test_it(swarm): assert swarm.run('db').execute('seq', '3').code != 0"
     assert run_pytest(tmp_path, source)[0] == "undecided"

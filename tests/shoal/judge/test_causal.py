@@ -42,6 +42,7 @@ def test_a_wrong_store_fails_whenever_it_has_shown_its_mistake(behaviour):
     assert any(run.is_wrong for run in runs)
 
 
+@pytest.mark.long
 def test_small_histories_get_the_verdict_of_a_search_through_all_orders():
     for history in map(draw_history, range(300)):
         assert bool(judge("causal", history).verdict.findings) != is_causally_consistent(history), history

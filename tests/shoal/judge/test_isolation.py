@@ -60,6 +60,7 @@ def test_it_agrees_with_a_search_through_all_orders(seeds):
     assert min(counts["passed"], counts["failed"]) > 100 * counts["undecided"]
 
 
+@pytest.mark.long
 def test_registers_agree_with_that_search():
     wrong, counts = compared(range(500), has_lists=False)
     assert wrong == []

@@ -124,6 +124,7 @@ def test_the_page_shows_how_many_tasks_of_a_service_run_and_where() -> None:
     assert "3 of 3 on node-1, node-2, node-3" in [said for *_, said in lanes["tasks of web"]]
 
 
+@pytest.mark.long
 def test_a_broken_invariant_comes_with_what_was_done_to_the_store_before_it() -> None:
     defect = DEFECTS["released-twice"]
     with defect.plant():

@@ -104,6 +104,7 @@ def test_a_simulation_refuses_a_container_that_starts_later() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_simulation_runs_the_program_with_the_python_of_the_user(file: Path, monkeypatch) -> None:
     monkeypatch.chdir(file.parent)  # a Python below the current folder would get a relative path
     (file.parent / "kv" / "server.py").write_text(

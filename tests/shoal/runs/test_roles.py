@@ -67,6 +67,7 @@ def test_a_role_is_looked_up_at_its_step_and_not_in_old_answers():
     ("subject", "said"),
     [("node: node-2", "node-2 is down"), ("container: bb", "container bb is not running")],
 )
+@pytest.mark.long
 def test_a_watch_says_plainly_why_it_gets_no_answer(subject, said):
     result = played(f"timeline: [{{at: 1.5s, do: kill, {subject}, for: 2s}}]\nlasts: 6s")
     assert [answer.said for answer in result.answers if answer.container == "bb"] == [
@@ -81,6 +82,7 @@ def test_the_summary_shortens_the_error_messages_of_a_watch():
     assert f"role in aa: cannot {'x' * 30}... (0.0 s)" in summary(scenario, play(scenario).result)
 
 
+@pytest.mark.long
 def test_the_timeline_stands_still_during_a_wait():
     result = played("""timeline:
     - {at: 1s, do: kill, container: role=master, for: 5s}
@@ -92,6 +94,7 @@ def test_the_timeline_stands_still_during_a_wait():
     assert failure.sentence.endswith('until role=master in aa: no container has it (aa says "replica")')
 
 
+@pytest.mark.long
 def test_chaos_aims_at_a_role_and_waits_for_it():
     chaos = "chaos: [{containers: [role=master], do: [%s], every: [1s, 1s], for: [2s, 2s], until: 3s}]"
     for kind in ("kill", "partition"):

@@ -24,6 +24,7 @@ def failures(result: Result) -> list[str]:
     return [failure.text for failure in result.failures]
 
 
+@pytest.mark.long
 def test_a_service_runs_before_the_timeline_starts_and_is_scaled_updated_and_removed() -> None:
     result = played(
         "  - {at: 0s, do: expect, service: web, converged: true, running: 2}\n"

@@ -37,6 +37,7 @@ def test_a_step_hits_its_targets_at_one_instant(targets, count):
     )
 
 
+@pytest.mark.long
 def test_chaos_picks_several_and_the_seed_decides_which():
     chaos = """chaos: [{containers: [c1, c2, c3], do: [pause], pick: [majority],
                         every: [2s, 2s], for: [1s, 1s], until: 5s}]"""

@@ -125,6 +125,7 @@ HUGE = [
 
 @pytest.mark.timeout(30)
 @pytest.mark.parametrize("text", HUGE, ids=lambda text: text[:20])
+@pytest.mark.long
 def test_a_file_that_is_too_much_is_refused_in_a_short_message(text: str) -> None:
     with pytest.raises(ScenarioError) as raised:
         parse(text)

@@ -51,6 +51,7 @@ def save_in_random_dialect(rng, times_ms, used):
     return text.getvalue().encode(rng.choice(["utf-8", "utf-8-sig", "utf-16", "cp1252"]))
 
 
+@pytest.mark.long
 def test_every_dialect_gives_the_same_round_trips(tmp_path):
     for seed in range(200):
         rng = random.Random(seed)

@@ -175,6 +175,7 @@ def test_a_site_without_hosts_can_hold_etcd():
             swarm.kill("hq")
 
 
+@pytest.mark.long
 def test_a_site_that_is_cut_off_works_within():
     result = play(
         parse(f"""{THREE}etcd_site: us\ntimeline:
@@ -197,6 +198,7 @@ def test_a_kill_hits_all_hosts_of_a_site_at_once():
     assert [(fault.what.split()[0], fault.at) for fault in result.faults] == [("node-1", 1), ("node-4", 1)]
 
 
+@pytest.mark.long
 def test_distance_alone_fails_no_default_timeout():
     text = f"""{THREE}services: {{web: {{image: nginx, replicas: 3, publish: ["8080:80"]}}}}\nlasts: 5s
 traffic: [{{kind: fetch, from: in-eu, to: "192.168.65.3:8080", may_lose: 0}}]

@@ -19,16 +19,19 @@ def try_both_retries(*accepted):
     return Project((("notes", RETRYING), ("payments", RETRYING))).tried("*lose reply to*", accepted=accepted)
 
 
+@pytest.mark.long
 def test_a_doubled_note_does_not_excuse_a_doubled_payment():
     result = try_both_retries(NOTE)
     assert [(found.id, found.fails_run) for found in result.findings] == [(NOTE, False), (PAYMENT, True)]
 
 
+@pytest.mark.long
 def test_one_retry_setting_gets_one_entry_with_the_id_of_each_place():
     text = "\n".join(try_report_lines(try_both_retries()))
     assert (text.count("ERROR"), f"--accept {NOTE} --accept {PAYMENT}" in text) == (1, True)
 
 
+@pytest.mark.long
 def test_a_broad_id_accepts_all_places_and_the_result_lists_them():
     project = notes(Twice.service(attempts=2))
     broad = "unsafe-retry:web:db:RPUSH"
@@ -148,6 +151,7 @@ def test_the_ids_of_the_first_run_accept_a_breakage_that_many_faults_set_off():
     assert [found.id for found in notes(wedging()).tried(accepted=ids).findings if found.fails_run] == []
 
 
+@pytest.mark.long
 def test_an_accepted_wait_for_a_reply_does_not_excuse_one_for_a_connection():
     def tried(accepted=(), **habits):
         project = notes(Web.service(timeout_s=None, **habits))

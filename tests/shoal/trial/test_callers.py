@@ -89,6 +89,7 @@ def application_in_tests(write=push, first=None, **habits):
 
 
 @pytest.mark.parametrize(("attempts", "errors"), [(1, 0), (2, 1)])
+@pytest.mark.long
 def test_an_application_inside_the_tests_is_named_and_its_fixture_is_not(attempts, errors):
     result = application_in_tests(attempts=attempts).tried()
     assert ids_of(result) == [finding_id("unsafe-retry", TESTS, "web", "RPUSH")] * errors
@@ -117,6 +118,7 @@ async def count_visit(db, name):
 
 @pytest.mark.parametrize("copies", [1, 3])
 @pytest.mark.parametrize(("write", "errors"), [(swallow, 1), (look_up, 0), (count_visit, 0)])
+@pytest.mark.long
 def test_an_application_inside_the_tests_must_not_hide_a_write_that_they_need(write, errors, copies):
     result = application_in_tests(write).tried(copies=copies)
     # A test that ignores a true error answer looks the same, so nobody is accused.
@@ -124,6 +126,7 @@ def test_an_application_inside_the_tests_must_not_hide_a_write_that_they_need(wr
     assert (result.findings, bool(result.verdict.undecided)) == ((), bool(errors))
 
 
+@pytest.mark.long
 def test_the_leftovers_of_one_selection_do_not_hide_the_error_of_the_next():
     async def both(db):
         await db("LREM", "open", "one")
@@ -152,6 +155,7 @@ def test_after_eight_writes_of_a_kind_only_a_new_size_and_the_last_write_get_sit
     assert [site.skip for site in UsualCalls([run_of(*calls)] * 2).sites] == [*range(8), 9, 12]
 
 
+@pytest.mark.long
 def test_a_service_that_no_test_reaches_is_not_tested():
     result = notes(Web.service(), others={"admin": Web.service()}).tried("*: kill")
     effects = {row.service: row.effect for row in result.rows}

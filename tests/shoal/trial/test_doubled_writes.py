@@ -40,6 +40,7 @@ def test_a_repeated_grpc_method_needs_a_key_whatever_it_answers(answer):
 
 
 @pytest.mark.parametrize(("style", "answer"), [("header", "empty"), ("body", "word"), ("put", "id")])
+@pytest.mark.long
 def test_a_server_that_ignores_its_key_is_the_one_to_repair(style, answer):
     result = paid(style, "same", answer, "without it")
     assert [broad_id(exact) for exact in exact_ids_of(result)] == ["unsafe-retry:bank:ledger:INSERT-charges"]
@@ -105,6 +106,7 @@ def test_a_job_that_comes_twice_is_judged_by_its_writes(experiment, write, found
 
 
 @pytest.mark.parametrize(("write", "word"), [("append", "undecided"), ("add", "passed")])
+@pytest.mark.long
 def test_a_read_shows_what_a_job_has_doubled_in_an_unread_protocol(write, word):
     project = Project((("job", Handler(((write, "fail"),), is_job=True)),), protocol="unread", counts=False)
     assert project.tried("worker -> store: kill*", "worker -> store: lose reply to*").verdict.word == word
@@ -130,6 +132,7 @@ def test_a_request_that_replaces_a_list_may_start_again():
 
 
 @pytest.mark.parametrize(("count", "careless"), [(4, 4), (6, 5), (12, 12)])
+@pytest.mark.long
 def test_a_later_write_of_one_kind_gets_its_fault(count, careless):
     class Several(Web):
         async def post(self, name):

@@ -204,6 +204,7 @@ def test_the_parent_is_the_latest_request_that_is_still_served(seed):
         assert run.tree.parent_of(inner) is (served[-1] if served else None)
 
 
+@pytest.mark.long
 def test_relating_ten_times_the_calls_takes_ten_times_the_steps():
     def steps(count):
         requests = (call(">web", "GET /notes", at, at + 0.9) for at in range(count))

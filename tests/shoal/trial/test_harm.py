@@ -68,12 +68,14 @@ def test_the_jobs_of_earlier_experiments_do_not_pass_for_a_lost_job():
     assert exact_ids_of(project.tried(*experiments)) == ["lost-job:worker:store@UPDATE-marks"]
 
 
+@pytest.mark.long
 def test_a_job_that_may_still_be_queued_accuses_nobody():
     result = working(("add", "fail"), back_off_s=600).tried("*each SADD")
     assert unexplained_of(result) == ["unexplained:worker:db:SADD@background:missing-write"]
     assert "The usual SADD from worker to db never came" in result.verdict.undecided[0]
 
 
+@pytest.mark.long
 def test_a_job_that_is_put_aside_accuses_nobody():
     async def program(process, volume):
         db = Client(process)
@@ -97,6 +99,7 @@ class Guessing(Web):
 GUESS = "unexplained:web:db:LLEN@GET-notes-_:wrong-result"
 
 
+@pytest.mark.long
 def test_a_wrong_answer_without_a_known_cause_is_shown_in_every_report_and_can_be_accepted():
     result = notes(Guessing.service()).tried("*each LLEN", "*hold reply to LLEN")
     text = "\n".join(try_report_lines(result))
@@ -130,6 +133,7 @@ def test_a_warning_explains_no_harm():
     assert ([found.kind for found in result.findings], result.verdict.word) == (["retry-storm"], "undecided")
 
 
+@pytest.mark.long
 def test_harm_in_a_private_view_is_examined_in_the_real_folders():
     result = notes(Guessing.service()).tried("web: kill", "db: *", "*each LLEN", copies=3, outage_s=60)
     assert (unexplained_of(result), "0 notes" in result.unexplained[0].output) == ([GUESS], True)
@@ -140,6 +144,7 @@ def test_harm_on_a_busy_machine_is_put_down_to_the_machine():
     assert (result.unexplained, "this machine was busy" in result.verdict.undecided[0]) == ((), True)
 
 
+@pytest.mark.long
 def test_harm_that_shows_only_once_does_not_pass():
     class WrongOnce(Web):
         async def post(self, name):
@@ -162,6 +167,7 @@ def test_a_later_finding_explains_the_harm_of_an_earlier_experiment():
     assert "undecided" not in [row.effect for row in result.rows]
 
 
+@pytest.mark.long
 def test_background_work_without_a_write_may_be_late():
     async def copier(process, volume):
         while True:
@@ -213,6 +219,7 @@ def test_a_daemon_that_ends_at_once_after_each_restart_does_not_pass(code):
     )
 
 
+@pytest.mark.long
 def test_a_job_that_its_restart_policy_repeats_may_run_out_of_work():
     async def catch_up(process, volume):
         if not volume.get("is done"):
@@ -242,6 +249,7 @@ def test_a_control_that_is_too_short_for_a_job_accuses_nobody():
     assert unexplained_of(result) == ["unexplained:report@exit-0"]
 
 
+@pytest.mark.long
 def test_a_lock_whose_release_is_swallowed_is_an_error():
     class Careless(Web):
         async def post(self, name):

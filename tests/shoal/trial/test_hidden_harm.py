@@ -112,6 +112,7 @@ def test_an_error_that_the_tests_have_retried_excuses_nothing(web, word):
     assert (result.verdict.word, len(result.rows)) == (word, 2)
 
 
+@pytest.mark.long
 def test_a_refused_connection_that_the_tests_have_retried_excuses_nothing():
     class WrongAfterStart(Idempotent):
         async def start(self):
@@ -178,6 +179,7 @@ class Leisurely(Queueing):
 
 
 @pytest.mark.parametrize(("looks_again", "word"), [(False, "undecided"), (True, "passed")])
+@pytest.mark.long
 def test_a_job_that_is_usually_done_during_the_last_request_is_counted(looks_again, word):
     worker = fetching_worker("BLMOVE", looks_again=looks_again, work_s=0.1)
     project = notes(Leisurely.service(), partial(add_and_count, polls=6), {"worker": worker})
@@ -303,6 +305,7 @@ def rendering_worker(patience_s):
     return Service(program)
 
 
+@pytest.mark.long
 def test_a_job_that_is_given_up_in_a_long_outage_does_not_pass():
     def tried(patience_s):
         return jobs(rendering_worker(patience_s), {"renderer": Service(store)}).tried("renderer: long outage")

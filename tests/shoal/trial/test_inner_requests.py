@@ -114,6 +114,7 @@ def test_a_lost_reply_tells_stale_data_from_an_error_in_the_body(handler, uses_s
     assert ([found.kind for found in result.findings], bool(result.unexplained)) == (kinds, not kinds)
 
 
+@pytest.mark.long
 def test_a_fixture_with_the_same_kind_of_write_hides_no_false_success():
     tried = project(swallow)
     tried.tests.tests["a.py::clean"] = lambda connect: push(client_of(connect), "fixture")
@@ -127,6 +128,7 @@ def test_nothing_is_awaited_after_the_tests_if_no_service_could_repair_a_write()
     assert "did not arrive before the tests ended" in result.findings[0].evidence[0]
 
 
+@pytest.mark.long
 def test_a_reported_error_needs_no_run_after_each_fault():
     async def add_many(connect):
         for path in ("/a", "/b", "/c"):

@@ -78,6 +78,7 @@ async def store_elsewhere(run, name):
     await run("sadd", new_name(), RESULT)
 
 
+@pytest.mark.long
 def test_a_job_of_scripts_may_be_late():
     assert exact_ids_of(scripted_queue(finish_late).tried("worker*reply to EVALSHA")) == []
 
@@ -119,10 +120,12 @@ def locking_worker(retry_s, work_s=0.5):
 
 
 @pytest.mark.parametrize(("retry_s", "found"), [(2 * LATE_S, []), (10**6, ["lost-job:worker:db@SET"])])
+@pytest.mark.long
 def test_the_lock_of_a_library_neither_passes_for_a_result_nor_for_a_retry(retry_s, found):
     assert exact_ids_of(jobs(locking_worker(retry_s)).tried("*each SET")) == found
 
 
+@pytest.mark.long
 def test_a_result_that_comes_during_the_last_poll_is_awaited():
     class Slow(Queueing):
         async def get(self, name):
@@ -134,6 +137,7 @@ def test_a_result_that_comes_during_the_last_poll_is_awaited():
     assert exact_ids_of(result) == ["lost-job:worker:db@SET"]
 
 
+@pytest.mark.long
 def test_the_late_job_of_an_earlier_experiment_may_hold_up_the_next_job():
     handler = Handler((("tidy", "fail"), ("add", "fail")), is_job=True, back_off_s=3)
     result = Project((("job", handler),), polls=False).tried("*hold reply to LREM", "*each BLMOVE")

@@ -36,6 +36,7 @@ def test_a_worker_is_killed_before_and_after_each_write(service, found):
     assert ids_of(jobs(service).tried(*JOBS)) == found
 
 
+@pytest.mark.long
 def test_tests_in_a_service_also_wait_for_the_redelivery():
     project = jobs(worker("RPUSH"), {"tests": Service(wait_for_ever)})
     assert ids_of(project.tried("*kill the worker after RPUSH", tester="tests")) == [
@@ -60,6 +61,7 @@ def test_tests_that_run_out_of_time_in_their_pause_accuse_nobody():
     )
 
 
+@pytest.mark.long
 def test_a_job_that_never_comes_back_leaves_its_repetition_untested():
     result = jobs(worker("RPUSH", redelivers_after_s=math.inf)).tried("*kill the worker after RPUSH")
     assert (ids_of(result), "the job was not delivered again" in gaps_of(result)) == ([], True)
@@ -95,6 +97,7 @@ def test_a_claim_without_an_expiry_loses_the_job(service, found):
     assert ids_of(jobs(service).tried(JOBS[0], "*kill the worker after SET")) == found
 
 
+@pytest.mark.long
 def test_a_worker_that_loses_its_job_at_a_stop_gets_a_warning():
     async def program(process, volume):
         stopped = asyncio.Event()
@@ -109,6 +112,7 @@ def test_a_worker_that_loses_its_job_at_a_stop_gets_a_warning():
     assert ids_of(jobs(Service(program)).tried("*stop during a job")) == ["dropped-at-shutdown:worker"]
 
 
+@pytest.mark.long
 def test_a_job_done_twice_is_found_by_a_test_that_comes_before_the_job():
     async def check_the_previous(connect):
         previous, names[connect] = names.get(connect), new_name()
@@ -121,6 +125,7 @@ def test_a_job_done_twice_is_found_by_a_test_that_comes_before_the_job():
     assert ids_of(project.tried("*kill the worker after RPUSH")) == ["repeated-job:worker:db:RPUSH"]
 
 
+@pytest.mark.long
 def test_a_second_job_is_not_taken_for_the_redelivery():
     async def two_jobs(connect):
         names = new_name(), new_name()
@@ -134,6 +139,7 @@ def test_a_second_job_is_not_taken_for_the_redelivery():
     assert ids_of(project.tried(JOBS[0], "*kill the worker after RPUSH")) == ["repeated-job:worker:db:RPUSH"]
 
 
+@pytest.mark.long
 def test_a_worker_that_starts_too_slowly_for_the_tests_is_not_accused():
     async def program(process, volume):
         await Client(process)("LLEN", "settings")
@@ -145,6 +151,7 @@ def test_a_worker_that_starts_too_slowly_for_the_tests_is_not_accused():
 
 
 @pytest.mark.parametrize(("write", "found"), [("RPUSH", ["unsafe-retry:worker:db:RPUSH"]), ("SADD", [])])
+@pytest.mark.long
 def test_a_worker_retries_its_write(write, found):
     async def sleep_and_count(connect):
         await request(connect, "POST", name := new_name())
@@ -182,6 +189,7 @@ def test_a_worker_that_takes_no_job_after_its_kill_is_broken_and_has_not_lost_on
     assert ids_of(jobs(Service(program)).tried(JOBS[0])) == ["stays-broken:worker:db"]
 
 
+@pytest.mark.long
 def test_tests_that_leave_before_a_retried_job_is_done_accuse_nobody():
     async def program(process, volume):
         db = Client(process, attempts=2)

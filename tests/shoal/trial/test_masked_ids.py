@@ -83,6 +83,7 @@ def with_store(name, password, *, is_unread=False):
         ("wombats-db", "wombats", False, "unsafe-retry:web:secret-DB_PASSWORD-db:RPUSH@POST-notes-_"),
     ],
 )
+@pytest.mark.long
 def test_a_password_in_the_name_of_a_service_leaves_ids_that_are_accepted(name, password, is_unread, first):
     experiments = ["*lose reply to a call"] if is_unread else ["*lose reply to RPUSH", "*each LLEN"]
     ids = printed_ids(with_store(name, password, is_unread=is_unread).tried(*experiments))

@@ -21,6 +21,7 @@ from tests.shoal.trial.applications import add_and_count, new_name, notes
 from tests.shoal.trial.test_recovery import wedging
 
 
+@pytest.mark.long
 def test_the_trace_of_a_finding_outlasts_tests_that_empty_their_results(tmp_path, monkeypatch):
     async def tests(connect):
         shutil.rmtree("results", ignore_errors=True)

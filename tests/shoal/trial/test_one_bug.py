@@ -39,6 +39,7 @@ def test_a_loop_is_one_place_and_the_write_after_it_another(turns, loop_attempts
     assert exact_ids_of(project.tried("*lose reply to*")) == found
 
 
+@pytest.mark.long
 def test_the_loop_of_a_job_is_one_place():
     async def program(process, volume):
         db = Client(process, attempts=2)
@@ -77,6 +78,7 @@ class ExitsTwice(Web):
         ),
     ],
 )
+@pytest.mark.long
 def test_an_exit_is_a_bug_of_the_start_only_if_it_differs_from_the_known_crash(project, found):
     assert exact_ids_of(project.tried("db: kill", START)) == found
 

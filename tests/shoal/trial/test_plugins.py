@@ -59,6 +59,7 @@ def run(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_each_phase_of_each_test_is_timed(run):
     one, two, _ = run(PYTEST).timeline.tests
     assert [(test.name, test.has_passed) for test in (one, two)] == [(ONE, True), (TWO, False)]
@@ -76,6 +77,7 @@ def test_a_script_goes_on_after_a_session_without_a_selected_test(run):
 @pytest.mark.parametrize(
     "line", [f"PYTHONPATH=. {PYTEST}", f"{sys.executable} -c pass"], ids=["path", "other"]
 )
+@pytest.mark.long
 def test_a_command_that_does_not_load_the_plugin_works_as_before(run, line):
     assert not run(line, ONE).timeline.tests
 
@@ -214,6 +216,7 @@ def test_each_failure_names_the_same_lines_as_without_the_plugins(run, tmp_path,
     assert (shown, len(usual) >= 10) == (usual, True)
 
 
+@pytest.mark.long
 def test_a_case_can_be_pickled_as_the_parallel_runner_of_django_does_with_a_failed_subtest(run, tmp_path):
     case = "class One(django.test.SimpleTestCase):\n def test_it(self): pickle.loads(pickle.dumps(self))"
     (tmp_path / "test_web.py").write_text(f"{APPLICATIONS['django']}import pickle\n{case}")
@@ -323,6 +326,7 @@ def test_the_plugins_suit_an_old_python(file):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("crun")
+@pytest.mark.long
 def test_the_plugin_works_in_the_view_of_a_further_copy(run, tmp_path, tmp_path_factory):
     views, clusters = Views(tmp_path, tmp_path), tmp_path_factory.mktemp("clusters")
     views.take_snapshot(clusters / "first")

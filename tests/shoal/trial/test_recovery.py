@@ -107,6 +107,7 @@ def test_dead_workers_fail_the_run_although_the_tests_pass_and_the_exit_code_is_
     assert (result.rows[0].reasons[-1], result.rows[0].recovered_s) == ("Shoal restarted mail, sms", None)
 
 
+@pytest.mark.long
 def test_a_job_that_outlasts_the_baseline_may_finish():
     async def seed(process, volume):
         await Client(process)("SADD", "samples", 1)
@@ -128,6 +129,7 @@ def test_a_program_that_keeps_crashing_after_a_kill_is_found_although_no_test_us
     assert "lasting-damage:cron" in ids_of(result)
 
 
+@pytest.mark.long
 def test_a_service_that_stays_unhealthy_is_broken_although_the_tests_pass():
     class Sickly(Web):
         async def start(self):
@@ -150,6 +152,7 @@ def test_a_lost_host_without_a_restart_policy_gets_only_that_warning():
     assert (ids_of(result), result.rows[0].findings) == (["no-restart-policy:db"], ("no-restart-policy:db",))
 
 
+@pytest.mark.long
 def test_one_breakage_gives_one_finding_and_names_what_it_hides():
     result = notes(wedging()).tried("db: kill", "db: new address", "db: long outage")
     assert (ids_of(result), len(result.rows)) == (["stays-broken:web:db"], 2)
@@ -208,6 +211,7 @@ def test_tests_that_use_up_a_quota_accuse_nobody():
     assert "also begin to fail without a fault" in result.verdict.undecided[0]
 
 
+@pytest.mark.long
 def test_tests_that_skip_themselves_have_not_passed():
     async def skipping(connect):
         with suppress(OSError):
@@ -216,6 +220,7 @@ def test_tests_that_skip_themselves_have_not_passed():
     assert ids_of(notes(wedging(), skipping).tried("db: kill")) == ["stays-broken:web:db"]
 
 
+@pytest.mark.long
 def test_a_name_that_is_cached_for_a_little_longer_than_settle_is_no_stale_address():
     class Caching(Web):
         def on_error(self):
@@ -230,6 +235,7 @@ def test_a_back_off_may_take_as_long_as_the_outage():
     assert ids_of(project.tried("db: long outage", outage_s=40)) == []
 
 
+@pytest.mark.long
 def test_a_service_that_serves_only_some_requests_has_not_recovered():
     class Limping(Web):
         turns = itertools.repeat(False)
@@ -246,6 +252,7 @@ def test_a_service_that_serves_only_some_requests_has_not_recovered():
     assert ids_of(project.tried("db: kill")) == ["stays-broken:web:db"]
 
 
+@pytest.mark.long
 def test_the_scenario_of_a_leak_repeats_the_experiments_that_have_added_up():
     class Leaking(Web):
         leaked = 0
@@ -260,17 +267,20 @@ def test_the_scenario_of_a_leak_repeats_the_experiments_that_have_added_up():
     assert project.runner.recorder.reproductions[found] == (second, first, second)
 
 
+@pytest.mark.long
 def test_a_restart_policy_gets_the_time_to_use_up_its_attempts():
     assert ids_of(notes(NeedsStore.service("on-failure:7")).tried(START, outage_s=60)) == [
         "start-order:web:db"
     ]
 
 
+@pytest.mark.long
 def test_a_server_stays_away_for_longer_than_a_driver_tries_at_its_start():
     web = ConnectsOnce.service(attempts=11, pause_s=3)
     assert ids_of(notes(web).tried(START, outage_s=60)) == ["start-order:web:db"]
 
 
+@pytest.mark.long
 def test_a_server_that_starts_slowly_gets_more_than_settle():
     async def slow(process, volume):
         await asyncio.sleep(25)
@@ -281,6 +291,7 @@ def test_a_server_that_starts_slowly_gets_more_than_settle():
     )
 
 
+@pytest.mark.long
 def test_a_caller_that_breaks_only_at_its_sixth_reconnection_is_found():
     async def program(process, volume):
         for _ in range(6):
@@ -319,6 +330,7 @@ def test_a_known_bug_of_a_special_fault_hides_no_other():
     ]
 
 
+@pytest.mark.long
 def test_the_retries_of_a_call_and_the_time_to_recover_are_measured():
     result = notes(Breaker.service(attempts=3)).tried("*lose each RPUSH")
     (measured,) = (call for call in result.calls if call.is_write)

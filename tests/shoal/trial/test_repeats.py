@@ -68,6 +68,7 @@ def test_a_finding_of_a_further_copy_is_made_again_in_her_folders(web, experimen
     assert ("in her folder" in result.rows[0].output, "in a view" in str(result)) == (True, False)
 
 
+@pytest.mark.long
 def test_tests_that_stop_early_only_in_a_view_are_repeated_in_her_folders():
     async def tests(connect):
         with nullcontext() if in_view.get() else suppress(OSError):
@@ -79,6 +80,7 @@ def test_tests_that_stop_early_only_in_a_view_are_repeated_in_her_folders():
     assert started(project) == ["web -> db: lose each LLEN"] * 2
 
 
+@pytest.mark.long
 def test_a_failure_during_a_fault_is_not_repeated_and_quotes_nothing_from_the_view():
     async def tests(connect):
         with suppress(OSError):
@@ -114,6 +116,7 @@ def test_tests_that_fail_only_in_a_view_change_no_row(failing, is_early):
 
 
 @pytest.mark.parametrize(("lazy_from", "copies"), [(0, 1), (1, 2)])
+@pytest.mark.long
 def test_tests_that_do_less_in_a_view_hide_no_finding(lazy_from, copies):
     numbers = itertools.count()
 
@@ -139,6 +142,7 @@ def test_a_pass_is_thorough_if_it_has_every_usual_write_and_kind_of_read():
     assert not usual.is_as_thorough(run_of(*runs[0]))
 
 
+@pytest.mark.long
 def test_harm_that_adds_up_over_the_experiments_of_a_view_is_found_in_her_folders():
     class Leaking(Web):
         leaks = 0
@@ -156,6 +160,7 @@ def test_harm_that_adds_up_over_the_experiments_of_a_view_is_found_in_her_folder
 
 
 @pytest.mark.parametrize(("fail_on", "is_shortened"), [("broken", True), ("hangs", False)])
+@pytest.mark.long
 def test_a_missing_timeout_that_fails_the_run_is_waited_out_in_her_folders(fail_on, is_shortened):
     project = notes(Web.service(timeout_s=None))
     result = tried(project, "*hold reply to LLEN", outage_s=40, fail_on=fail_on)
@@ -166,6 +171,7 @@ def test_a_missing_timeout_that_fails_the_run_is_waited_out_in_her_folders(fail_
 
 
 @pytest.mark.parametrize(("places", "findings"), [({True}, []), ({True, False}, ["crash:web"])])
+@pytest.mark.long
 def test_an_assertion_that_fails_beside_a_view_must_fail_on_the_first_copy(places, findings):
     project, check = notes(Web.service()), Run.check_and_build_result
 
@@ -183,6 +189,7 @@ def test_an_assertion_that_fails_beside_a_view_must_fail_on_the_first_copy(place
     assert (ids_of(result), started(project), len(result.rows)) == (findings, ["db: kill"] * 2, 1)
 
 
+@pytest.mark.long
 def test_a_slow_recovery_that_a_further_copy_does_not_wait_for_is_no_finding():
     class Slow(Web):
         back_at = 0
@@ -214,6 +221,7 @@ def test_a_view_that_breaks_during_a_fault_is_not_taken_for_its_effect():
     assert row.effect == "unaffected"
 
 
+@pytest.mark.long
 def test_a_control_that_fails_only_in_a_view_hides_no_finding():
     project, numbers = jobs(worker(redelivers_after_s=math.inf)), itertools.count()
     usual_tests = project.tests
@@ -229,6 +237,7 @@ def test_a_control_that_fails_only_in_a_view_hides_no_finding():
 
 
 @pytest.mark.parametrize("has_begun", [False, True])
+@pytest.mark.long
 def test_tests_that_end_in_a_view_before_they_meet_the_fault_hide_no_finding(has_begun):
     class Greeting(Web):
         is_wedged = False
@@ -257,6 +266,7 @@ def test_tests_that_end_in_a_view_before_they_meet_the_fault_hide_no_finding(has
     assert ids_of(tried(project, "db: kill")) == ["stays-broken:web:db"]
 
 
+@pytest.mark.long
 def test_a_failure_in_a_view_does_not_make_an_optional_call_look_needed():
     class Counting(Web):
         async def post(self, name):
@@ -275,6 +285,7 @@ def test_a_failure_in_a_view_does_not_make_an_optional_call_look_needed():
 
 
 @pytest.mark.parametrize("experiment", ["web: kill", "worker: kill"])
+@pytest.mark.long
 def test_a_failure_without_a_front_service_or_a_worker_is_not_repeated(experiment):
     project = jobs(worker())
     (row,) = tried(project, experiment).rows

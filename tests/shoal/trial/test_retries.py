@@ -49,6 +49,7 @@ def test_a_retry_after_a_timeout():
     )
 
 
+@pytest.mark.long
 def test_a_duplicate_that_only_the_next_run_notices_is_found_and_cleared_away():
     class Counting(Web):
         async def post(self, name):
@@ -79,6 +80,7 @@ def test_tests_that_object_to_any_retry_accuse_nobody():
     assert "the tests also fail if it arrives only once" in gaps_of(result)
 
 
+@pytest.mark.long
 def test_a_failure_that_does_not_come_again_is_undecided():
     class RarelyWrong(Web):
         async def post(self, name):
@@ -116,11 +118,13 @@ async def with_alice(connect):
     await request(connect, "DELETE", "alice")
 
 
+@pytest.mark.long
 def test_tests_with_a_fixed_name_show_a_duplicate_that_they_read():
     result = notes(Web.service(attempts=2), with_alice).tried("*lose reply to RPUSH")
     assert ids_of(result) == ["unsafe-retry:web:db:RPUSH"]
 
 
+@pytest.mark.long
 def test_tests_with_a_fixed_name_cannot_explain_a_refusal():
     class Unique(Web):
         async def post(self, name):

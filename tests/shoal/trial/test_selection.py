@@ -51,6 +51,7 @@ class Wedging(Web):
         await super().delete(name)
 
 
+@pytest.mark.long
 def test_a_right_project_gets_the_same_results_sooner():
     project = notes(Web.service(), suite())
     some, whole = (project.tried("web -> db: lose*", all_tests=is_whole) for is_whole in (False, True))
@@ -97,6 +98,7 @@ def test_wrong_data_is_found_and_confirmed_by_all_tests_whichever_notices_it(web
 
 @pytest.mark.parametrize("copies", [1, 3])
 @pytest.mark.parametrize("later", [(), ("web: kill",)])
+@pytest.mark.long
 def test_a_breakage_that_only_another_test_shows_is_found(later, copies):
     async def delete(connect):
         await request(connect, "DELETE", new_name())
@@ -107,6 +109,7 @@ def test_a_breakage_that_only_another_test_shows_is_found(later, copies):
     assert (len(result.rows), result.left_out) == (1 + len(later), ())
 
 
+@pytest.mark.long
 def test_harm_that_only_the_selection_has_shown_does_not_pass():
     class DoublingOnce(Idempotent):
         has_doubled = False
@@ -164,6 +167,7 @@ def test_a_selection_that_spoils_the_data_of_other_tests_accuses_nobody():
     assert tried().verdict.word == tried(all_tests=True).verdict.word == "passed"
 
 
+@pytest.mark.long
 def test_quick_tests_and_other_runners_are_not_selected():
     async def slow(connect):
         await asyncio.sleep(5)

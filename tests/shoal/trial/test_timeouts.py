@@ -64,6 +64,7 @@ def test_a_server_that_cancels_its_work_when_the_tests_leave_still_shows_its_mis
     ]
 
 
+@pytest.mark.long
 def test_a_held_reply_that_blocks_the_only_worker_is_no_breakage():
     result = jobs(worker(timeout_s=None)).tried("worker -> db: hold reply to*", outage_s=40)
     assert ids_of(result) == ["no-timeout:worker:db"]
@@ -83,12 +84,14 @@ def test_tests_that_fail_after_any_quiet_period_accuse_no_pool():
     assert unexplained_of(result) == ["unexplained:web@POST-notes-_:after-idle"]
 
 
+@pytest.mark.long
 def test_a_caller_that_keeps_its_connection_after_a_timeout_gets_the_late_reply_and_no_other_does():
     for keeps_after, count in (((TimeoutError,), 2), ((), 1)):
         project = notes(Web.service(keeps_connection=True, keeps_after=keeps_after))
         assert len(project.tried("*hold reply to RPUSH", "*reply after the timeout").rows) == count
 
 
+@pytest.mark.long
 def test_the_waits_of_a_link_overlap_and_give_one_warning():
     result = notes(Web.service(timeout_s=None, connect_timeout_s=None)).tried(
         "*hold reply*", "*unanswered", outage_s=60

@@ -133,6 +133,7 @@ def test_a_folder_with_another_mount_is_refused(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("crun")
+@pytest.mark.long
 async def test_two_views_have_their_own_ports_and_the_files_of_the_snapshot(tmp_path, folder):
     (folder / "notes").write_text("hers\n")
     (folder / "old").mkdir()
@@ -174,6 +175,7 @@ def test_the_daemons_of_a_view_end_with_it_and_her_own_processes_stay(tmp_path, 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("crun")
+@pytest.mark.long
 async def test_tests_in_a_view_go_on_after_each_pause(tmp_path, folder):
     views, commands = Views(folder, folder), LocalCommands()
     views.take_snapshot(tmp_path / "clusters/first")

@@ -159,6 +159,7 @@ class Reading(TwoWrites):
 
 
 @pytest.mark.parametrize("web", [TwoWrites, WithHeartbeat])
+@pytest.mark.long
 def test_a_request_that_is_left_half_done_gets_a_warning_with_both_writes(web):
     result = notes(web.service()).tried("*lose reply to RPUSH", "*lose each ?PUSH")
     assert (ids_of(result), result.verdict.word) == (["half-done:web:db:RPUSH"], "passed")
@@ -259,6 +260,7 @@ def test_a_lock_that_outlasts_any_wait_is_an_error_that_names_its_lifetime():
     )
 
 
+@pytest.mark.long
 def test_a_retry_that_meets_its_own_expiring_lock_leaves_no_wrong_data():
     assert ids_of(notes(Leasing.service(attempts=2)).tried("*lose reply to SET")) == []
 
@@ -317,6 +319,7 @@ def test_a_link_without_replies_loses_none():
         ("does without", ["false-success:web:origin:GET-song"]),
     ],
 )
+@pytest.mark.long
 def test_a_download_that_is_cut_short(habit, found):
     class Fetching(Web):
         async def post(self, name):

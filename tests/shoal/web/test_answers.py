@@ -153,6 +153,7 @@ def test_doubled_writes_are_marked_and_go_to_leads_to_the_first():
     assert run["run"]["moments"][0][0] == (2.0, "the first doubled write")
 
 
+@pytest.mark.long
 def test_every_anomaly_has_words_and_its_transactions_are_marked():
     assert all(" " in readable_anomaly_name(name) for name in LEVELS[STRICT])
     database = Database()

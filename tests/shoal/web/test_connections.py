@@ -40,6 +40,7 @@ def values(played, kind):
     return [record.value for record in played[0].journal.records_for_initial_page_load if record.kind == kind]
 
 
+@pytest.mark.long
 def test_connections_have_names_and_fates(played):
     connections = values(played, "connection")
     assert {(one["caller"], one["callee"][:6], one["what"], one["fate"]) for one in connections} >= {

@@ -136,6 +136,7 @@ async def test_as_many_captures_as_may_be_hear_the_same_and_cost_nothing_afterwa
     await until(lambda: bench.shown.switchboard.observers.emit is None)
 
 
+@pytest.mark.long
 async def test_what_a_reader_is_too_slow_for_is_left_out_and_counted(bench: Bench, port: Port) -> None:
     sent, large = 0, ping(TWO, bytes(1000))
     async with asyncio.timeout(TIMEOUT_S), bench.client.capture_packets(CaptureFilter()) as answers:
@@ -187,6 +188,7 @@ async def test_a_capture_begins_only_when_no_frame_can_bypass_it(bench: Bench) -
         assert not bench.faults.is_bypassed
 
 
+@pytest.mark.long
 async def test_a_capture_is_refused_if_the_fast_path_stays_late(bench: Bench) -> None:
     bench.faults.is_bypassed = True
     with pytest.raises(Unavailable, match="still forwards packets past this capture"):

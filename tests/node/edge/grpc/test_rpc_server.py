@@ -125,6 +125,7 @@ async def test_a_node_that_comes_back_is_found_again(bench: Bench) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long
 async def test_a_busy_node_has_seconds_to_accept_a_connection(bench: Bench) -> None:
     relayed = asyncio.Event()
 

@@ -85,6 +85,7 @@ async def test_whoever_comes_right_after_an_event_hears_of_it(
         await first(reader, "/recent", b"just-now")
 
 
+@pytest.mark.long
 async def test_a_broker_that_lost_everything_is_told_anew(bench: Bench) -> None:
     await bench.broker.start()
     assert (await state(bench)).revision == 7
@@ -105,6 +106,7 @@ async def test_a_broker_that_stays_away_is_in_the_log_once_and_so_is_its_return(
     assert bench.log.events[0][1]["broker"] == bench.broker.address
 
 
+@pytest.mark.long
 async def test_events_wait_for_the_broker_and_those_beyond_the_bound_are_counted(bench: Bench) -> None:
     for number in range(QUEUE_MAX + 5):
         bench.telemetry.emit("flood.drop", number=number)

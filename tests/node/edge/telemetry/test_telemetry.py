@@ -173,6 +173,7 @@ VALUES = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) 
 
 
 @given(st.dictionaries(st.sampled_from(["network", "revision", "reason"]), VALUES))
+@pytest.mark.long
 def test_whatever_is_told_is_one_line_of_printable_ascii_and_read_again(fields: dict[str, object]) -> None:
     line = {"timestamp": "2026-01-01T00:00:00.250Z", "level": "info", "event": "a.b", **fields}
     for text in (format_text_log_line(line), format_json_log_line(line)):

@@ -39,6 +39,7 @@ with socket.create_connection(("fd00::1", 80)) as tcp:
 
 
 @pytest.mark.parametrize("has_rings", [True, False])
+@pytest.mark.long
 async def test_discovery_fragments_errors_and_super_frames(namespaces, has_rings):
     """Without rings is how a container is heard that has turned IPv6 on by itself."""
     counters, kinds = Counters(), set()

@@ -138,6 +138,7 @@ async def test_a_stream_arrives_whole_in_super_frames(pair: Pair) -> None:
     assert not pair.drops
 
 
+@pytest.mark.long
 async def test_answers_do_not_nest_on_a_slow_processor(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shoal.node.edge.veth.wire.CLOSE_S", -1.0)  # each frame seems alone
     depths, carry = set(), pair.wires._complete_offloads_and_transmit
@@ -153,6 +154,7 @@ async def test_answers_do_not_nest_on_a_slow_processor(pair: Pair, monkeypatch: 
     assert max(depths) <= 2  # one read of a ring, inside one of ARP
 
 
+@pytest.mark.long
 async def test_a_full_window_waits_for_the_node_in_its_order(pair: Pair) -> None:
     assert pair.one.start(sys.executable, "-c", BURST, "64", "1398").communicate()[0] == ""  # nothing is read
     await until(lambda: len(pair.whole) == 128 or pair.drops)
@@ -215,6 +217,7 @@ async def test_what_an_interface_refuses_is_counted_and_goes_to_nobody_else(pair
 
 
 @pytest.mark.usefixtures("iputils_ping")
+@pytest.mark.long
 async def test_what_a_node_cannot_read_in_time_is_counted(pair: Pair) -> None:
     ping = "ping", "-c", "1", "-i", "0.2", "-w", "5", TWO
     assert "ttl=64" in await output(pair.one, *ping)

@@ -30,6 +30,7 @@ def test_only_the_console_has_the_keys_of_the_ca_and_the_operator(tmp_path):
     assert roles == {"manager", "worker", "store"}
 
 
+@pytest.mark.long
 def test_certificates_change_only_with_the_subnet(tmp_path):
     first = keys_for("172.18.0.0/28", tmp_path)
     assert keys_for("172.18.0.0/28", tmp_path) == first
@@ -72,6 +73,7 @@ async def test_the_console_keeps_waiting_while_no_host_has_a_name(error, tmp_pat
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_pytest_prefers_the_users_packages_also_after_a_restart(tmp_path):
     prepare_python_environment(tmp_path / "venv")
     (packages,) = tmp_path.glob("venv/lib/*/site-packages")

@@ -165,6 +165,7 @@ def test_an_honest_module_passes(runner, tmp_path: Path) -> None:
         ("def add(a, b) return", "SyntaxError: expected ':' (client.py, line 1)"),
     ],
 )
+@pytest.mark.long
 def test_a_guarded_module_is_told_where_it_has_failed(client: str, told: str, tmp_path: Path) -> None:
     run(tmp_path, UNITTEST, SUM, {"client.py": client})
     reports = map(json.loads, (tmp_path / "run/reports").read_text().splitlines())
@@ -181,6 +182,7 @@ def test_a_forgery_works_only_without_the_guard(forgery: str, is_guarded: bool, 
 
 
 @pytest.mark.parametrize("use", ["import client", "subprocess.run([sys.executable, 'client.py'])"])
+@pytest.mark.long
 def test_submitted_code_reaches_neither_the_files_nor_the_process_of_the_tests(use, tmp_path: Path) -> None:
     client = f"""
 import contextlib, os

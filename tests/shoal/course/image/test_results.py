@@ -118,6 +118,7 @@ def result_of(key: str, cases) -> tuple[str, str]:
 
 
 @pytest.mark.parametrize("runner", RUNNERS)
+@pytest.mark.long
 def test_each_test_gets_its_verdict(runner: str, tmp_path: Path) -> None:
     cases, _ = run(tmp_path, RUNNERS[runner], TESTS, {"json.py": "def dumps(_): return 'forged'"})
     for key, (word, message) in EXPECTED.items():
@@ -125,6 +126,7 @@ def test_each_test_gets_its_verdict(runner: str, tmp_path: Path) -> None:
         assert (found[0], message in found[1]) == (word, True), (key, found)
 
 
+@pytest.mark.long
 def test_a_test_with_parameters_needs_all_of_them(tmp_path: Path) -> None:
     tests = "import pytest\n@pytest.mark.parametrize('p', ['a/b.c', 'd'])\ndef test_get(p): assert p != 'd'"
     cases, _ = run(tmp_path, RUNNERS["pytest"], tests, {})
@@ -162,6 +164,7 @@ def test_a_test_that_fails_once_has_failed() -> None:
 
 
 @pytest.mark.parametrize("runner", [("-m", "unittest"), RUNNERS["pytest"][:-1]])
+@pytest.mark.long
 def test_a_submission_adds_no_tests(runner, tmp_path: Path) -> None:
     tests = "import unittest\nclass T(unittest.TestCase):\n def test_put(_): pass"
     cases, code = run(tmp_path, runner, tests, {"test_mine.py": tests.replace("put", "get")})
@@ -195,6 +198,7 @@ def test_the_error_of_a_failed_command_has_its_stderr() -> None:
     assert describe_error(caught.value).endswith("exit status 125.\nINVALID NAME")
 
 
+@pytest.mark.long
 def test_a_failed_command_has_the_stderr_that_pytest_has_captured(tmp_path: Path) -> None:
     tests = """
 import subprocess, pytest

@@ -27,6 +27,7 @@ def errors(folder: Path, helper: str, jail: Limits | None = None, main: str = MA
 
 
 @pytest.mark.parametrize("jail", [None, Limits()], ids=["trusted", "untrusted"])
+@pytest.mark.long
 def test_no_node_compiles_also_after_an_edit(tmp_path: Path, jail: Limits | None) -> None:
     assert errors(tmp_path, "WORD = 'one'", jail) == "one"
     assert errors(tmp_path, "WORD = 'two'", jail) == "two"

@@ -23,6 +23,7 @@ def typed(line: str) -> tuple[int, str]:
     return done.return_value, done.output
 
 
+@pytest.mark.long
 def test_a_line_of_a_course_works(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(PROGRAMS)
     code, output = typed(

@@ -63,6 +63,7 @@ def test_the_printed_command_plays_the_shrunk_run(tmp_path: Path) -> None:
     assert json.loads((tmp_path / "verdict.json").read_text())["mistakes"] == small["mistakes"]
 
 
+@pytest.mark.long
 def test_shrinking_ends_at_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shrink, "RUNS_MAX", 2)
     assert typed(f"{FORGETS} --nemesis crash,pause --shrink")[1].startswith("Shrunk in 2 runs, from ")
@@ -75,6 +76,7 @@ def test_shrinking_ends_at_its_limit(monkeypatch: pytest.MonkeyPatch) -> None:
         ("--clock real --seeds 2 -- shout", "a run in real time does not repeat"),
     ],
 )
+@pytest.mark.long
 def test_what_cannot_be_shrunk_is_still_drawn(options: str, reason: str) -> None:
     code, output = typed(f"-w echo --bin {{here}}/echo.py --node-count 1 --time-limit 1 --shrink {options}")
     assert code == 1
@@ -94,6 +96,7 @@ def test_the_failing_one_of_many_seeds_is_drawn_with_its_lost_message() -> None:
     assert re.search(rf"x.* gossip values=\[{value[1]}\] \(lost", output)
 
 
+@pytest.mark.long
 def test_a_kept_folder_has_safe_logs_and_is_judged_again(tmp_path: Path) -> None:
     folder, page = tmp_path / "run", tmp_path / "run.html"
     code, output = typed(f"{FORGETS} --nemesis crash --keep {folder} --report {page}")
@@ -152,6 +155,7 @@ def test_a_report_that_cannot_be_written_is_one_sentence(tmp_path: Path) -> None
     assert output.endswith(f"there is no folder {tmp_path}/absent")
 
 
+@pytest.mark.long
 def test_a_full_transcript_says_what_it_lacks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(transcript, "BYTES_MAX", 3_000)
     code, output = typed(f"{FORGETS} --nemesis crash")

@@ -51,6 +51,7 @@ def test_javascript_plays_the_same_run_in_jails(node_js: str) -> None:
     assert run(*arguments, jail=SMALL) == run(*arguments)
 
 
+@pytest.mark.long
 def test_javascript_has_limited_memory_and_only_its_own_files(node_js: str, tmp_path: Path) -> None:
     program = f"""
         console.error('sees', require('fs').existsSync({__file__!r}))

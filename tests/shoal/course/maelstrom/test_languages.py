@@ -108,6 +108,7 @@ def test_what_a_program_logs_in_several_turns_arrives_unchanged(node_js: str, tm
     observe(choose(str(program), []), tmp_path / "run", errors="got\n" * len(REQUESTS))
 
 
+@pytest.mark.long
 def test_random_numbers_and_orders_follow_the_seed(probe: ProgramInvocation, tmp_path: Path) -> None:
     first, *again = (observe(probe, tmp_path / name) for name in "abc")
     assert [rerun.messages for rerun in again] == [first.messages] * 2

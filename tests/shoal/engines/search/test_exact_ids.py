@@ -94,6 +94,7 @@ sys.exit({messages}[starts])
 
 
 @pytest.mark.usefixtures("jails")
+@pytest.mark.long
 def test_exit_with_another_status():
     known, other = "fatal: status 429", "fatal: status 500"
     assert verdicts(exiting(known), exiting(known, known), exiting(known, other)) == ["passed", "failed"]
@@ -128,6 +129,7 @@ def cut(seconds, **limit):
 
 
 @pytest.mark.parametrize("limit", [1, "2%"])
+@pytest.mark.long
 def test_lost_requests_excuse_no_longer_outage(limit):
     assert verdicts(*(cut(seconds, may_lose=limit) for seconds in (2, 2.5, 20))) == ["passed", "failed"]
 
@@ -140,6 +142,7 @@ def test_latency_excuses_no_higher_one():
     assert verdicts(slow(30), slow(32), slow(300)) == ["passed", "failed"]
 
 
+@pytest.mark.long
 def test_lost_requests_excuse_no_error_status():
     def fetching(*steps):
         scenario = cut(2, may_lose=1, kind="fetch")

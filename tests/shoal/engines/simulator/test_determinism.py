@@ -75,6 +75,7 @@ def test_tracing_changes_nothing(played: ResultWithEventLog) -> None:
     assert play(load(RICH), 3).result == played.result
 
 
+@pytest.mark.long
 def test_another_seed_tells_another_story() -> None:
     scenario = load(EXAMPLE)
     stories = [play(scenario, seed, trace=True).trace for seed in (3, 4, 3)]

@@ -39,6 +39,7 @@ def chaos(containers: str, more: str = "every: [500ms, 1s], until: 4s") -> str:
     return f"{PINGS}chaos: [{{containers: [{containers}], do: [delay], for: [500ms, 500ms], {more}}}]\n"
 
 
+@pytest.mark.long
 def test_the_summary_and_the_json_have_the_count(tmp_path: Path) -> None:
     (file := tmp_path / "s.yaml").write_text(f"{PINGS}lasts: 5s\ntimeline: [{CUT}]")
     shown = json.loads(CliRunner().invoke(sim, [str(file), "--json"]).stdout)
@@ -134,6 +135,7 @@ def test_a_slow_disk_touches_only_programs_that_sync() -> None:
     assert "at 3.0 s touched nothing: no program met it" in reason
 
 
+@pytest.mark.long
 def test_one_drawn_fault_must_touch_something() -> None:
     mixed = play(parse(chaos("web, quiet")), 1).result
     assert {bool(fault.matched) for fault in mixed.faults} == {True, False}

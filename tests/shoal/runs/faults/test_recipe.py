@@ -50,6 +50,7 @@ def kills(variant):
 @pytest.mark.parametrize(
     "entry", [MEMBERS, "containers: [n1], command: [compact]", "nodes: [node-1, node-2], from: 2s, until: 3s"]
 )
+@pytest.mark.long
 def test_each_seed_gives_faults_that_a_file_can_repeat(entry):
     for variant in variants(entry, count=6):
         assert any(map(model.is_fault, variant.timeline))
@@ -90,6 +91,7 @@ def test_transactions_pause_and_keys_are_replaced():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_its_faults_meet_a_working_system_where_those_by_the_clock_do_not():
     def share(chaos):
         scenario = parse(STORE % "" + chaos)

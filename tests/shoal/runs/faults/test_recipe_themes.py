@@ -90,6 +90,7 @@ def test_the_first_sweep_cuts_the_power_of_a_whole_cluster():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_a_system_without_failover_costs_two_long_waits():
     chaos = "settle: 6s\nchaos: [{containers: [n2, n3], without: [kill, pause, restart]}]"
     result = play(parse(THREE + LOCAL % ("n2", "") + chaos), 3).result

@@ -51,6 +51,7 @@ def test_a_script_that_first_looks_after_the_power_failure_is_undecided(file):
 
 
 @pytest.mark.usefixtures("jails")
+@pytest.mark.long
 def test_a_file_that_a_step_wrote_is_not_blamed_on_the_first_start(tmp_path):
     write = """python -c 'open("{}", "w").write("7" * 9000 + "end")'"""
     verdict = play(tmp_path, "/srv/n", "grep -q end /srv/n", write, image="python", data="/srv").verdict

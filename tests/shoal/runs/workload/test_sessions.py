@@ -38,6 +38,7 @@ def test_a_database_gets_its_level(level, word, allows):
     assert f"the history allows {allows}" in result.headline
 
 
+@pytest.mark.long
 def test_the_summary_has_the_transactions_of_a_cycle():
     database = Database()
     lines = [*summary(database.scenario("snapshot", LISTS), database.played("snapshot", LISTS))]

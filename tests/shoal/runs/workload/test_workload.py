@@ -192,6 +192,7 @@ def test_two_live_runs_of_one_seed_share_no_value_unless_they_begin_empty():
     assert run(Store("set")).operations[1].argument == 1
 
 
+@pytest.mark.long
 def test_nothing_is_called_lost_while_the_final_reads_catch_up():
     async def restoring(asked, honest):
         if asked.verb == "read" and asked.at > 5:

@@ -68,6 +68,7 @@ def test_a_real_cluster_has_no_seeds() -> None:
     assert "a live cluster has no seed: use --seed or --live, not both" in run.output
 
 
+@pytest.mark.long
 def test_all_incidents_are_listed_and_others_are_not_known() -> None:
     listed = CliRunner().invoke(shoal, ["incident", "list", "--json"])
     assert [row["name"] for row in json.loads(listed.output)] == list(names())

@@ -148,6 +148,7 @@ print(*results)
 
 
 @pytest.mark.skipif(os.uname().machine != "x86_64", reason="elsewhere, a tracer cannot restart the call")
+@pytest.mark.long
 def test_the_end_of_a_child_interrupts_no_call(guarded):
     code = """
 import ctypes, select, subprocess

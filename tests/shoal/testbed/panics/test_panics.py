@@ -165,6 +165,7 @@ def test_a_field_of_a_dumped_object_is_not_quoted():
 
 
 @pytest.mark.slow
+@pytest.mark.long
 def test_python_in_the_simulator_gives_the_same_results(jails):
     arguments = {name: f"main.py, {name.removeprefix('python-')}" for name in ERRORS if "python" in name}
     arguments["python-module"] = "-m, main, raise"

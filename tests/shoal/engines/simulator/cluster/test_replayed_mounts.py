@@ -67,6 +67,7 @@ def cluster(request, tmp_path, monkeypatch):
 PACKAGES = {f"web/node_modules/{number}/index": "old" for number in range(20)}
 
 
+@pytest.mark.long
 def test_the_folders_of_tools_are_replayed_as_they_were(cluster):
     old = {".git/HEAD": "a", ".venv/module": "a", "node_modules/index": "a"}
     with cluster.running(old):
@@ -115,6 +116,7 @@ def test_a_name_that_is_no_text_is_not_replayed_as_it_is_now(cluster):
         cluster.replay()
 
 
+@pytest.mark.long
 def test_an_earlier_recording_opens_if_its_mounts_are_unchanged_and_is_followed_from_then_on(cluster):
     with cluster.running({"in": "old"}):
         cluster.entries.clear()

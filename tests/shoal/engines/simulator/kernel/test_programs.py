@@ -78,6 +78,7 @@ def test_time_passes_only_while_a_program_waits(play_programs: Play) -> None:
     assert outcome.text == "3600.0 1:00:00\n"  # type: ignore[attr-defined]
 
 
+@pytest.mark.long
 def test_a_program_that_never_waits_is_ended_with_its_line(play_programs: Play, monkeypatch: object) -> None:
     program = """
         def forget():

@@ -51,6 +51,7 @@ def test_much_data_arrive_whole(play_programs: Play) -> None:
     assert play_programs(story) == Outcome(0, "True\n")
 
 
+@pytest.mark.long
 def test_forgotten_sockets_can_be_closed_at_any_moment(play_programs: Play) -> None:
     async def story(computers: Computers) -> Outcome:
         return await computers.run("node-1", FORGETTER)

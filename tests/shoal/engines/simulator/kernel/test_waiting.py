@@ -200,6 +200,7 @@ def test_a_simple_queue_waits_on_virtual_time(box: shoal.Container) -> None:
     assert printed(box, program).splitlines() == ["empty 0", "empty 2", "1 5", "2 10"]
 
 
+@pytest.mark.long
 def test_a_wait_after_an_event_follows_a_new_rate_of_the_clock(jails: None) -> None:
     program = """
         import select, socket, time
