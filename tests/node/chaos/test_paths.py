@@ -246,7 +246,6 @@ def test_a_delay_applies_once_on_every_path_in_the_directions_that_it_names() ->
     play(scenario)
 
 
-@pytest.mark.long
 def test_a_cut_holds_for_the_first_packet_and_for_fragments() -> None:
     async def scenario(world: World) -> None:
         wrong = []
@@ -273,7 +272,6 @@ async def connection(world: World, path: Path) -> AsyncIterator[tuple]:
     server.abort()
 
 
-@pytest.mark.long
 def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets() -> None:
     async def scenario(world: World) -> None:
         wrong = []
@@ -296,7 +294,6 @@ def test_a_cut_holds_for_a_connection_that_existed_before_and_counts_its_packets
     play(scenario)
 
 
-@pytest.mark.long
 def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
     async def scenario(world: World) -> None:
         wrong = []

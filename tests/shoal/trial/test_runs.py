@@ -39,7 +39,6 @@ def test_copies_give_the_rows_of_one_copy_in_less_than_half_the_time():
     assert together.lasted_s < alone.lasted_s / 2
 
 
-@pytest.mark.long
 def test_an_unread_link_of_a_right_application_passes_all_its_experiments():
     result = notes(Idempotent.service(attempts=2, is_unread=True)).tried()
     assert ids_of(result) == []
@@ -88,7 +87,6 @@ def test_an_error_is_confirmed_while_no_other_copy_runs_tests(web, experiment, o
         ({"room_from_s": math.inf}, "no cores, memory or disk space to spare"),
     ],
 )
-@pytest.mark.long
 def test_one_copy_makes_all_experiments_and_says_why(keys, note):
     result = notes(Web.service(), **keys).tried("db: *", copies=3, outage_s=60)
     assert (ids_of(result), result.copies, len(result.rows)) == ([], 1, 3)
@@ -108,7 +106,6 @@ def test_tests_that_keep_the_cores_busy_get_few_copies(busy_cores, copies):
     assert project.tried(copies=4).copies == copies
 
 
-@pytest.mark.long
 def test_a_busy_machine_is_named_at_once_and_its_experiment_is_repeated_at_the_end():
     project = notes(Web.service(attempts=2), busy_until_s=9)
     assert ids_of(project.tried("*lose reply to*", "db: *")) == [RETRY]
@@ -150,7 +147,6 @@ def test_a_suspicion_is_reported_if_the_run_ends_before_its_second_attempt():
     assert "web repeats RPUSH" in row.reasons[0]
 
 
-@pytest.mark.long
 def test_a_spent_budget_is_no_pass():
     result = notes(Web.service()).tried(budget_s=20, copies=2)
     assert (result.verdict.word, bool(result.rows), bool(result.left_out)) == ("undecided", True, True)
@@ -185,7 +181,6 @@ def test_a_fault_that_touches_nothing_is_no_pass():
     assert "the fault touched nothing" in result.verdict.undecided[0]
 
 
-@pytest.mark.long
 def test_any_failed_test_counts_with_fail_on_fails():
     result = notes(Web.service()).tried("db: kill", "db: new address", fail_on="fails")
     assert (result.verdict.word, [row.is_bad for row in result.rows]) == ("failed", [True, False])
@@ -218,7 +213,6 @@ def test_any_failed_test_counts_with_fail_on_fails():
         ("stays-broken", "web", "web -> db: reset connections", notes(wedging()), notes(Web.service())),
     ],
 )
-@pytest.mark.long
 def test_a_saved_finding_fails_until_it_is_repaired(kind, service, experiment, buggy, repaired):
     saved = SavedFinding(kind=kind, service=service, callee="db", experiments=(experiment,))
     outcomes = [outcome_of_replay(saved, project.tried(replayed=saved)) for project in (buggy, repaired)]
@@ -226,7 +220,6 @@ def test_a_saved_finding_fails_until_it_is_repaired(kind, service, experiment, b
 
 
 @pytest.mark.parametrize(("failures", "broken_s", "found"), [(7, 0, []), (0, 25, ["stays-broken:web:db"])])
-@pytest.mark.long
 def test_waiting_for_another_copy_neither_causes_nor_hides_an_error(failures, broken_s, found):
     class Hurt(Web):
         failures_left, broken_until = 0, 0
@@ -252,7 +245,6 @@ def test_waiting_for_another_copy_neither_causes_nor_hides_an_error(failures, br
         assert ids_of(notes(Hurt.service()).tried("db: kill")) == found
 
 
-@pytest.mark.long
 def test_a_repair_that_turns_a_repeated_job_into_a_lost_job_does_not_pass():
     experiments = ("worker -> db: kill the worker after RPUSH",)
     saved = SavedFinding(kind="repeated-job", service="worker", callee="db", experiments=experiments)
@@ -266,7 +258,6 @@ def test_without_tests_the_health_checks_take_their_place():
 
 
 @pytest.mark.parametrize("entry", ["<skipped/>", "<failure/>"])
-@pytest.mark.long
 def test_the_junit_file_overrules_an_exit_code_of_0(tmp_path, entry):
     async def reporting(connect):
         await asyncio.sleep(0.5)
@@ -286,7 +277,6 @@ def test_the_junit_file_overrules_an_exit_code_of_0(tmp_path, entry):
     assert (ids_of(result), result.rows[0].failed_tests) == (["stays-broken:web:db"], ("notes",))
 
 
-@pytest.mark.long
 def test_a_log_that_has_lost_calls_proves_nothing():
     project = notes(Web.service(attempts=2))
 
@@ -309,7 +299,6 @@ def test_a_crash_of_a_node_keeps_the_run_from_passing():
         assert "node-1 has crashed" in project.tried("web: kill").verdict.undecided[0]
 
 
-@pytest.mark.long
 def test_a_server_outside_the_project_allows_one_copy():
     hosted = Connection(caller="web", callee="", port=5432, is_accepted=True)
     connections = CallLog.connections
@@ -318,7 +307,6 @@ def test_a_server_outside_the_project_allows_one_copy():
     assert (result.copies, "a server outside the project" in result.notes[0]) == (1, True)
 
 
-@pytest.mark.long
 def test_the_experiments_of_a_copy_that_fails_go_to_the_first_copy():
     async def fail_in_further_copies(copy):
         if copy.number > 1:
@@ -364,7 +352,6 @@ def test_a_project_that_crashes_without_a_fault_gets_no_experiment():
     assert result.logs.endswith("cron: exited, exit code 139\n  bad pointer")
 
 
-@pytest.mark.long
 def test_a_folder_that_cannot_be_copied_gets_one_copy():
     project = notes(Web.service())
     project.prepare_further_copies = mock.AsyncMock(side_effect=ExperimentsStopped("it is too large"))
@@ -372,7 +359,6 @@ def test_a_folder_that_cannot_be_copied_gets_one_copy():
     assert (ids_of(result), result.copies, "too large" in result.notes[0]) == ([], 1, True)
 
 
-@pytest.mark.long
 def test_harm_whose_control_misses_its_call_is_undecided():
     class Switching(Web):
         async def post(self, name):
