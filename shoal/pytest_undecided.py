@@ -23,25 +23,41 @@ def is_undecided(error: BaseException | None) -> bool:
     if not isinstance(error, AssertionError):
         return False
     *_, (frame, line) = traceback.walk_tb(error.__traceback__)
-    value = _asserted_value(frame, line)
+    values = _false_values(frame, line)
+    return bool(values) and all(_is_undecided_verdict(value) for value in values)
+
+
+def _is_undecided_verdict(value: object) -> bool:
     return isinstance(value, Verdict) and value.decision is Decision.UNDECIDED
 
 
-def _asserted_value(frame: FrameType, line: int) -> object:
-    """Return the false value of the `assert` in a line, or None if it is unknown or cannot be a verdict."""
+def _false_values(frame: FrameType, line: int) -> list[object]:
+    """Return the values that have made the `assert` in a line fail, or none if they are unknown."""
     computed = {
         int(found[1]): value
         for name, value in frame.f_locals.items()
         if (found := _INTERMEDIATE_VALUE.fullmatch(name)) and value is not None
     }
+    variables = {**frame.f_globals, **frame.f_locals}
     match _asserted_expression(frame, line):
         case ast.Name(id=name):
-            return frame.f_locals.get(name, frame.f_globals.get(name))
+            return [variables.get(name)]
         case ast.BoolOp():  # pytest numbers the result of `and` and `or` before their operands
-            return computed.get(0)
+            return [computed.get(0)]
+        case ast.Call(func=ast.Name(id="all"), args=[ast.Name(id=name)]):
+            return _unpassed_items(variables.get(name))
+        case ast.Call(func=ast.Name(id="all"), args=[ast.List() | ast.ListComp()]) if computed:
+            return _unpassed_items(computed[min(computed)])
         case ast.Attribute() | ast.Await() | ast.Call() | ast.Subscript() if computed:
-            return computed[max(computed)]
-    return None
+            return [computed[max(computed)]]
+    return []
+
+
+def _unpassed_items(items: object) -> list[object]:
+    """Return the items of a list or tuple that are not passed verdicts. A generator is used up by now."""
+    if not isinstance(items, list | tuple):
+        return []
+    return [item for item in items if not (isinstance(item, Verdict) and item.decision is Decision.RIGHT)]
 
 
 def _asserted_expression(frame: FrameType, line: int) -> ast.expr | None:

@@ -285,13 +285,15 @@ def test_an_undecided_verdict_hides_no_later_failure_of_its_assert(pytester, the
 def test_a_failed_assert_is_undecided_only_if_its_false_value_is_an_undecided_verdict(pytester):
     undecided = ["unknown", "result.verdict, 'why'", "judge()", "[unknown][0]", "Verdict() and judge()"]
     undecided += ["lost or unknown", "(\n        judge()\n    ), 'why'"]
+    undecided += ["all(verdicts)", "all([Verdict(), judge()])", "all([judge() for _ in range(2)])"]
     failed = ["lost", "lost and unknown", "0 and unknown", "result.verdict.findings", "1 == judge()"]
-    failed += ["not unknown and result.count", "False, judge()"]
+    failed += ["not unknown and result.count", "False, judge()", "all([unknown, lost])"]
     source = textwrap.dedent("""
         from types import SimpleNamespace
         from shoal.judge import Finding, Verdict
         unknown, lost = Verdict(undecided=("unknown",)), Verdict((Finding("lost write", "lost", 0),))
         result = SimpleNamespace(verdict=unknown, count=0)
+        verdicts = [Verdict(), unknown]
         def judge(): return unknown
     """)
     for number, asserted in enumerate(undecided + failed):
