@@ -9,8 +9,7 @@ FROM ${NODE_JS} AS node-js
 
 FROM ${BASE} AS dependencies
 COPY requirements/runtime.lock requirements/dev.lock /tmp/
-# NumPy speeds up bulk TCP between the hosts.
-RUN sed -En '/^(numpy|pytest|iniconfig|packaging|pluggy)==/,/# via/p' /tmp/dev.lock >/tmp/chosen.lock \
+RUN sed -En '/^(pytest|iniconfig|pluggy)==/,/# via/p' /tmp/dev.lock >/tmp/chosen.lock \
     && python3 -m venv /opt/shoal \
     && /opt/shoal/bin/pip install --no-cache-dir --only-binary :all: --require-hashes \
         --requirement /tmp/runtime.lock --requirement /tmp/chosen.lock

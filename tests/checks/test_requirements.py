@@ -40,8 +40,7 @@ def test_each_lower_bound_is_the_locked_version_except_for_the_drivers():
     assert older <= DRIVERS, "raise the bound in pyproject.toml"
 
 
-def test_no_requirement_pins_another_package_or_brings_numpy():
+def test_no_requirement_pins_another_package():
     reached = list(indirect_requirements(NEEDED))
     pinned = {each.name for each in reached if any(bound.operator == "==" for bound in each.specifier)}
     assert pinned <= {"scramp"}, "only pg8000 uses scramp"
-    assert "numpy" not in {each.name for each in reached} | locked_versions("runtime").keys()

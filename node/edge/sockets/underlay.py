@@ -27,7 +27,6 @@ import struct
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from importlib.util import find_spec
 from time import monotonic
 
 from ...chaos.delay_line import DelayedCallbackQueue
@@ -227,8 +226,8 @@ class UdpUnderlay:
 
 def _choose_batch_functions(address: str) -> tuple[Callable[[SuperFrame], memoryview], Unpack]:
     """Return the functions with which the node at ``address`` cuts super-frames, and unpacks arrivals."""
-    # Peers on loopback take super-frames whole. NumPy is optional: the datagrams are the same without it.
-    if address.startswith("127.") or find_spec("numpy") is None:
+    # Peers on loopback take super-frames whole.
+    if address.startswith("127."):
         return lambda frame: memoryview(b"".join(frame.split_into_frames())), split_batch
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or NumPy starts a thread for each core
     codec = BatchCodec()

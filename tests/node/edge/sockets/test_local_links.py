@@ -4,7 +4,6 @@ import asyncio
 import errno
 import os
 import socket
-import sys
 import time
 from collections.abc import AsyncIterator
 from contextlib import closing
@@ -164,27 +163,19 @@ async def test_delayed_datagrams_keep_their_order_and_are_never_early(monkeypatc
     assert all(arrived >= dues[number] - 1e-6 for number, arrived in heard)
 
 
-@pytest.mark.parametrize("receiver_has_numpy", [True, False])
-@pytest.mark.parametrize("sender_has_numpy", [True, False])
-async def test_machines_with_and_without_numpy_exchange_the_same_segments(
-    sender_has_numpy: bool, receiver_has_numpy: bool, monkeypatch
-) -> None:
+async def test_a_machine_joins_the_segments_that_another_has_cut(monkeypatch) -> None:
     choose = underlay._choose_batch_functions
     monkeypatch.setattr(underlay, "_choose_batch_functions", lambda _: choose("10.0.0.1"))
     monkeypatch.setattr(local_links.UnixSocketLinkPool, "link_to", lambda *_: None)
     there, heard = some_address(), []
     ports = {Channel.DATA: free_port(there, socket.SOCK_DGRAM)}
 
-    def machine(address: str, has_numpy: bool) -> closing[underlay.UdpUnderlay]:
-        with monkeypatch.context() as patch:
-            if not has_numpy:
-                patch.setitem(sys.modules, "numpy", None)
-                patch.delitem(sys.modules, "shoal.node.wire.segment_batches", raising=False)
-            return closing(underlay.UdpUnderlay(address, ports))
-
-    with machine(some_address(), sender_has_numpy) as sender, machine(there, receiver_has_numpy) as receiver:
+    with (
+        closing(underlay.UdpUnderlay(some_address(), ports)) as sender,
+        closing(underlay.UdpUnderlay(there, ports)) as receiver,
+    ):
         receiver.register_receiver(lambda _channel, _source, datagram: heard.append(datagram))
         assert sender.send(Channel.DATA, there, 1, LARGEST)
         await until(lambda: len(flat(heard)) >= LARGEST.segments)
     assert flat(heard) == cut(LARGEST)
-    assert (len(heard) < LARGEST.segments) == receiver_has_numpy, "only NumPy joins them"
+    assert len(heard) < LARGEST.segments
