@@ -184,6 +184,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The error rate and the latency of ``samples``, before, during and after each fault."""
     workloads: tuple[WorkloadResult, ...] = ()
     """The results of the workloads in `traffic`, followed by those of the histories in `judge`."""
+    figures: dict[str, float] = {}
+    """The numbers that the `figures` of `exec` steps have found in their output, by column name."""
     rivals: tuple[SplitBrainPeriod, ...] = ()
     answers: tuple[WatchAnswer, ...] = ()
     """The changes of watched commands and of services, each in chronological order."""
