@@ -12,6 +12,7 @@ from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_tabl
 from shoal.runs.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
@@ -42,7 +43,9 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "about": scenario.about.strip(),
             "again": again,
             "summary": [*summary(scenario, result)],
-            "result": replace(shorter, samples=(), traffic=(), answers=(), messages=(), printed=()).as_json(),
+            "result": replace(
+                shorter, samples=Samples(), traffic=(), answers=(), messages=(), printed=()
+            ).as_json(),
             "check_counts": describe_counts(result.checks),
             "messages": [*sequence_diagram.diagram_lines(result)],
             "system": system,

@@ -18,7 +18,7 @@ def result_from_observations(evidence: RunObservations, world: str, seed: int) -
         seed=seed,
         lasted_s=evidence.now,
         steps=tuple(evidence.steps),
-        samples=tuple(evidence.traffic.samples),
+        samples=evidence.traffic.samples[:],
         rivals=find_rival_leaders(evidence.watches.answers, evidence.watches.sole_roles),
         errors=describe_error_exits(evidence.scenario, evidence.output),
         allowed=tuple(outcome.detail for outcome in evidence.automatic if outcome.state == "waived"),

@@ -14,6 +14,7 @@ from shoal.engines.simulator.play import play_showing_progress
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import Scenario
 
@@ -56,4 +57,4 @@ def _play_seed(text: str, board: SeedProgressBoard | None, seed: int) -> Result:
     result = play_past_accepted_failures(
         lambda scenario: play_showing_progress(scenario, seed, on_progress).result, parse(text)
     )
-    return msgspec.structs.replace(result, story=(), samples=()) if result.passed else result
+    return msgspec.structs.replace(result, story=(), samples=Samples()) if result.passed else result

@@ -19,7 +19,8 @@ from shoal.runs.workload.traffic import (
 )
 from shoal.scenario.results.failure_ids import names_up_to
 from shoal.scenario.results.outcomes import KEEPS_LIMITS, CheckOutcome, Claim
-from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
+from shoal.scenario.results.samples import Sample
+from shoal.scenario.results.traffic_figures import format_latency, format_percentage, percentile
 from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
 
 TOO_MANY = f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every"

@@ -16,7 +16,7 @@ from shoal.runs.workload.clients import WorkloadRunner
 from shoal.runs.workload.request_sender import RequestSender
 from shoal.runs.workload.settling import IsIntact, Unsettled
 from shoal.runs.workload.store_tracker import StoreObserver
-from shoal.scenario.results.result import Sample
+from shoal.scenario.results.samples import Sample, Samples
 from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.distance import request_allowance_s
@@ -98,7 +98,7 @@ class BackgroundTrafficRunner:
         tasks: TaskScope,
         lost: Callable[[str, str, FailureFacts], None],
     ) -> None:
-        self.samples: list[Sample] = []
+        self.samples = Samples()
         self.rates: dict[int, RequestRate] = {}
         self.workloads: list[WorkloadRunner] = []
         self.finished: list[FinishedTrafficSamples] = []
@@ -254,7 +254,8 @@ class BackgroundTrafficRunner:
         if wait_s > max(spec.every_s, LATE_S):
             self.rates[number].late += 1
         if len(self.samples) < SAMPLES_MAX:
-            self.samples.append(sample)
+            took_s = round(sample.took_s + wait_s, 9)
+            self.samples.append(structs.replace(sample, at=sample.at - wait_s, took_s=took_s, wait_s=wait_s))
             if spec.latency:
                 self._waits_s.setdefault(number, []).append(wait_s)
         if sample.status:

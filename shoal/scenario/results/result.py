@@ -14,8 +14,9 @@ from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, merge_outcomes, verdict_of
+from shoal.scenario.results.samples import Sample as Sample
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.results.survey import Survey
-from shoal.scenario.results.traffic_figures import Sample as Sample
 from shoal.scenario.results.traffic_figures import TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -25,6 +26,8 @@ FAILED, UNDECIDED = "FAILED: ", "UNDECIDED: "
 """The prefixes of the log lines that repeat a finding, or a reason for being undecided."""
 INTERRUPTED = Verdict(undecided=("the run was interrupted",))
 """What Ctrl-C or SIGTERM adds to the verdict of a run or a search."""
+JSON_SAMPLES_MAX = 200_000
+"""The JSON of a run with more requests leaves them all to requests.csv."""
 
 
 class StepResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -179,7 +182,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The versions of Python and of the programs' packages. Others may change a seed's run."""
     lasted_s: float = 0.0
     steps: tuple[StepResult, ...] = ()
-    samples: tuple[Sample, ...] = ()
+    samples: Samples = msgspec.field(default_factory=Samples)
     traffic: tuple[TrafficResult, ...] = ()
     """The error rate and the latency of ``samples``, before, during and after each fault."""
     workloads: tuple[WorkloadResult, ...] = ()
@@ -302,14 +305,17 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     def as_json(self) -> dict[str, Any]:
         """Return the result as the dict that the `--json` option prints."""
         bare = msgspec.structs.replace(
-            self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=()
+            self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=(), samples=Samples()
         )
         plain = msgspec.to_builtins(bare)
         del plain["verdict"], plain["run_log"]
         evidence = ("packets", "exchanges", "printed")
+        has_room = len(self.samples) <= JSON_SAMPLES_MAX
         return {
             **self.verdict.as_json(),
             **plain,
+            "samples": msgspec.to_builtins([*self.samples]) if has_room else [],
+            "samples_left_out": 0 if has_room else len(self.samples),
             "checks": [outcome.as_json() for outcome in self.checks],
             "headline": self.headline,
             "workloads": [workload.as_json() for workload in self.workloads],

@@ -8,31 +8,10 @@ from fractions import Fraction
 import msgspec
 
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.samples import Sample
 
 LATE_S = 0.1
 """A request is late if it begins more than this after its time, and after the next one was due."""
-
-
-class Sample(msgspec.Struct, frozen=True, kw_only=True):
-    """One request of the background traffic."""
-
-    traffic: int
-    """The position in `traffic`, from 0."""
-    at: float
-    took_s: float
-    ok: bool
-    said: str = ""
-    status: int = 0
-    """The HTTP status, if it was an error or not the expected one."""
-    cause: str = ""
-    """Why it failed, such as "timeout", "HTTP 503" or "exit code 1"."""
-    is_unknown: bool = False
-    """Whether Shoal could not send it from its container, so that its failure proves nothing."""
-
-    @property
-    def ended(self) -> float:
-        """When the response arrived, or the request failed."""
-        return self.at + self.took_s
 
 
 class RequestStatistics(msgspec.Struct, frozen=True, kw_only=True):
