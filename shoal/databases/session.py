@@ -22,7 +22,6 @@ from shoal.judge.values import short_repr
 
 type Value = int | tuple[int, ...] | None
 """The result of a read; None for a write, and for an empty register or queue."""
-OTHER_VALUE = "the register has another value"
 _NUMBER = re.compile(r"0|-?[1-9][0-9]{0,17}")
 """Matches a number as the clients write it. ``int`` would also take "007", " 7" and "1_0"."""
 
@@ -47,7 +46,7 @@ class WorkloadOptions(Protocol):
         """The containers that have clients."""
 
     @property
-    def to(self) -> str:
+    def target(self) -> str:
         """The server's host; "" if each client has its server in its own container."""
 
     @property
@@ -77,6 +76,13 @@ class Write(Protocol):
 
 class NoEffect(Exception):
     """The operation has certainly changed nothing. The session stays usable."""
+
+
+class OtherValue(NoEffect):
+    """A compare-and-set has found another value. That is an answer, and no error of the server."""
+
+    def __init__(self) -> None:
+        super().__init__("the register has another value")
 
 
 class NotPrimary(NoEffect):
@@ -151,7 +157,7 @@ class Tunnels:
 
     def __init__(self, connect: Callable[[socket.socket, str, int], None], spec: WorkloadOptions) -> None:
         self._connect = connect
-        self.server = spec.to, spec.port or SYSTEMS[spec.system].port
+        self.server = spec.target, spec.port or SYSTEMS[spec.system].port
         """The host and the port. An empty host is the container itself."""
         self._lock = threading.Lock()
         self._opened: list[_Tunnel] = []

@@ -125,7 +125,7 @@ def _may_fail_over(
     store: StoreResult, run: Run, faults: Sequence[Fault], variant: ScenarioWithChangedFaults
 ) -> bool:
     """Return False if a fault has shown that nothing promotes a replica of this store."""
-    proxies = {traffic.to for traffic in variant.traffic}
+    proxies = {name for traffic in variant.traffic for name in traffic.targets}
     others = variant.may_crash if isinstance(variant.may_crash, tuple) else ()
     if store.failovers or variant.coordinators - proxies - {*others}:
         return True

@@ -6,9 +6,9 @@ from typing import Any
 
 from shoal.databases.drivers.http_api import HttpSession
 from shoal.databases.session import (
-    OTHER_VALUE,
     MemberState,
     NoEffect,
+    OtherValue,
     Unconfirmed,
     Value,
     Write,
@@ -45,7 +45,7 @@ class ConsulSession(HttpSession):
             old, new = request.argument
             value, index = self._get_register(name)
             if value != old or not self._put(f"{name}?cas={index}", new):
-                raise NoEffect(OTHER_VALUE)
+                raise OtherValue
         elif not self._put(name, request.argument):
             raise Unconfirmed("Consul has answered false")
 

@@ -7,9 +7,8 @@ from typing import Any
 
 from shoal.databases.drivers.http_api import HttpSession
 from shoal.databases.session import (
-    OTHER_VALUE,
     AccessDenied,
-    NoEffect,
+    OtherValue,
     Unconfirmed,
     Value,
     Write,
@@ -69,7 +68,7 @@ class EtcdSession(HttpSession):
             "success": [{"request_put": {"key": name, "value": new}}],
         }
         if not self._call("kv/txn", transaction).get("succeeded"):
-            raise NoEffect(OTHER_VALUE)
+            raise OtherValue
 
     def leads_store(self, store: str) -> bool:
         status = self._call("maintenance/status", {})

@@ -14,7 +14,7 @@ class HttpSession(Session):
 
     def connect(self) -> None:
         self.headers: dict[str, str] = {}
-        self._http = http.client.HTTPConnection(self.spec.to or "localhost", self.tunnels.server[1])
+        self._http = http.client.HTTPConnection(self.spec.target or "localhost", self.tunnels.server[1])
         self._http.auto_open = False  # it would connect from this machine, and not from the container
         self._http.sock = self.tunnels.open()
         self.cleanup.callback(self._http.close)

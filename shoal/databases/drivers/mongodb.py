@@ -16,12 +16,11 @@ from pymongo.read_concern import ReadConcern
 
 from shoal.databases.drivers.unix_relay import unix_relay
 from shoal.databases.session import (
-    OTHER_VALUE,
     AccessDenied,
     MemberState,
-    NoEffect,
     NotANumber,
     NotPrimary,
+    OtherValue,
     Session,
     StoreMissing,
     Value,
@@ -177,7 +176,7 @@ class MongodbSession(Session):
         elif request.function == "cas":
             old, new = request.argument
             if not collection.update_one({"_id": key, "v": old}, {"$set": {"v": new}}).matched_count:
-                raise NoEffect(OTHER_VALUE)
+                raise OtherValue
         else:
             operator = "$inc" if self.spec.model == "counter" else "$set"
             collection.update_one({"_id": key}, {operator: {"v": request.argument}}, upsert=True)

@@ -13,10 +13,10 @@ from nats.aio.msg import Msg
 from nats.js.api import Header
 
 from shoal.databases.session import (
-    OTHER_VALUE,
     AccessDenied,
     MemberState,
     NoEffect,
+    OtherValue,
     Session,
     StoreMissing,
     Unconfirmed,
@@ -115,7 +115,7 @@ class NatsSession(Session):
             raise AccessDenied(str(error)) from None
 
     def create_store(self, store: str) -> None:
-        servers = 1 if self.spec.to else len(self.spec.source_containers)
+        servers = 1 if self.spec.target else len(self.spec.source_containers)
         if servers == 1 and "cluster" in self._server_info:
             servers = REPLICAS_USUAL
         stream = {
@@ -168,7 +168,7 @@ class NatsSession(Session):
         value, sequence = self._get_register(store, key)
         condition = {Header.EXPECTED_LAST_SUBJECT_SEQUENCE.value: str(sequence)}
         if value != old or self._request(subject, new, WRONG_LAST_SEQUENCE, condition) is None:
-            raise NoEffect(OTHER_VALUE)
+            raise OtherValue
 
     def _get_register(self, store: str, key: int) -> tuple[int | None, int]:
         """Return the last value of a subject, and its sequence number."""
@@ -218,7 +218,7 @@ class NatsSession(Session):
             raise Unconfirmed(str(error)) from None
         except errors.TimeoutError:
             # Across a network, an old connection could still be backing off long after a partition.
-            is_usable = self._client.is_connected and not self.spec.to
+            is_usable = self._client.is_connected and not self.spec.target
             raise (Unconfirmed if is_usable else TimeoutError)(f"{NO_ANSWER} {self.timeout_s:g} s") from None
         except asyncio.CancelledError:
             raise ConnectionError("the server has closed the connection") from None

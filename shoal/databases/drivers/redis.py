@@ -11,12 +11,12 @@ from redis.connection import DefaultParser
 from redis.crc import key_slot
 
 from shoal.databases.session import (
-    OTHER_VALUE,
     AccessDenied,
     MemberState,
     NoEffect,
     NotANumber,
     NotPrimary,
+    OtherValue,
     Session,
     Unconfirmed,
     Value,
@@ -190,7 +190,7 @@ class RedisSession(Session):
             verbs = {"set": "SADD", "counter": "INCRBY", "queue": "RPUSH", "log": "RPUSH"}
             self._change(name, (verbs.get(self.spec.model, "SET"), name, request.argument))
         elif self._change(name, ("EVAL", COMPARE_AND_SET, 1, name, *request.argument)) is None:
-            raise NoEffect(OTHER_VALUE)
+            raise OtherValue
 
     def _change(self, name: str, command: Command, parse: Parse | None = None) -> Any:
         """Send a command that writes, and wait for what `consistency` asks."""

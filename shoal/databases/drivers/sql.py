@@ -4,7 +4,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
-from shoal.databases.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value, Write
+from shoal.databases.session import NotPrimary, OtherValue, Session, Value, Write
 
 
 class Rows(NamedTuple):
@@ -77,7 +77,7 @@ class SqlSession(Session):
         elif function == "cas":
             old, new = value
             if not self.execute(f"update {store} set v = {new} where k = {key} and v = {old}").changed:
-                raise NoEffect(OTHER_VALUE)
+                raise OtherValue
         elif self.spec.model == "set":
             self.execute(f"insert into {store} values ({value}, {value})")
         else:

@@ -13,10 +13,9 @@ from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandl
 from kazoo.retry import KazooRetry
 
 from shoal.databases.session import (
-    OTHER_VALUE,
     AccessDenied,
-    NoEffect,
     NotANumber,
+    OtherValue,
     Session,
     StoreMissing,
     Unconfirmed,
@@ -133,10 +132,10 @@ class ZookeeperSession(Session):
                 old, new = request.argument
                 value, version = self._get_register(path)
                 if value != old:
-                    raise NoEffect(OTHER_VALUE)
+                    raise OtherValue
                 self._await(self._client.set_async(path, b"%d" % new, version))
         except exceptions.BadVersionError, exceptions.NodeExistsError:
-            raise NoEffect(OTHER_VALUE) from None
+            raise OtherValue from None
 
     def _set_or_create(self, path: str, data: bytes) -> None:
         try:
@@ -159,6 +158,6 @@ class ZookeeperSession(Session):
             raise AccessDenied(self.describe_error(error)) from None
         except KazooTimeoutError:
             # Across a network, an old connection could still be backing off long after a partition.
-            raise (TimeoutError if self.spec.to else Unconfirmed)(
+            raise (TimeoutError if self.spec.target else Unconfirmed)(
                 f"{NO_ANSWER} {self.timeout_s:g} s"
             ) from None

@@ -18,7 +18,8 @@ def ready_client_suggestions(scenario: Scenario, project: ComposeProjectOnHosts 
     if project is not None:
         for name, service in project.services_in_dependency_order.items():
             systems |= dict.fromkeys(project.containers_of(name), system_of(service))
-    tested = {name for spec in scenario.traffic if spec.system for name in (*spec.source_containers, spec.to)}
+    ready = [spec for spec in scenario.traffic if spec.system]
+    tested = {name for spec in ready for name in (*spec.source_containers, *spec.targets)}
     coordinators = {name for chaos in scenario.chaos for name in chaos.coordinators}
     for system in sorted({*systems.values()} - {""}):
         servers = [name for name in systems if systems[name] == system and name not in coordinators]

@@ -102,7 +102,8 @@ def _unknown_request_targets(scenario: model.Scenario, printed: ContainerOutput)
     for name, spec in _program_specs(scenario, with_refused=True):
         known.update((name, *getattr(spec, "aliases", ())))
     targets = [step.to for step in steps if isinstance(step, model.ExpectStep) and step.reachable is False]
-    for name in (*targets, *(traffic.to for traffic in scenario.traffic if traffic.may_lose is None)):
+    targets += [name for traffic in scenario.traffic if traffic.may_lose is None for name in traffic.targets]
+    for name in targets:
         if SIMPLE_NAME.fullmatch(name) and name.lower() not in map(str.lower, known):
             yield name
 

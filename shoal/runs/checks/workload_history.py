@@ -86,6 +86,9 @@ def judge_workload(
         outages=outages,
         notes=tuple(notes),
         basis=basis,
+        traffic=recording.traffic,
+        targets=spec.targets,
+        unsent=tuple(recording.unsent),
     )
     return with_isolation_anomalies(result, judged.isolation, terms.isolation)
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.databases.session import NotANumber
+from shoal.databases.session import NotANumber, OtherValue
 from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
 from shoal.runs.ready_clients.client import ReadyClient
@@ -107,6 +107,7 @@ class OperationRunner:
             said=said,
             is_unreadable=reply.is_unreadable,
             server=server,
+            is_refused=reply.is_refusal,
         )
         if isinstance(client.program, ReadyClient):
             self._recording.unwritten_values += (
@@ -134,7 +135,12 @@ class OperationRunner:
                 self.elements += len(result.numbers_read)
             elif result.outcome is Known.OK:
                 self.elements += sum(len(values) for verb, _, values in result.value if verb == "r")
-            reply = OperationReply(result.outcome, result.value, isinstance(result.error, NotANumber))
+            reply = OperationReply(
+                result.outcome,
+                result.value,
+                is_unreadable=isinstance(result.error, NotANumber),
+                is_refusal=isinstance(result.error, OtherValue),
+            )
             # The other models can spread one operation over several servers.
             server = client.program.server_of(result) if self._model.write_replaces else ""
             return _CommandReply(reply, result.said[:SAID_MAX], server=server)

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from shoal.judge.by_model.terms import FinalState
-from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
+from shoal.scenario.results.workload_result import OperationResult, UnsentOperation, UnwrittenValue
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import WorkloadModel
 
@@ -36,6 +36,10 @@ class WorkloadRecording:
     """Whether the history is unreliable: data of an earlier run may be left, or a client printed junk."""
     resumption: Resumption | None = None
     """None unless the workload has the key `recovery`, and has waited for its writes."""
+    traffic: int | None = None
+    """Its position in `traffic`."""
+    unsent: list[UnsentOperation] = field(default_factory=list)
+    """They count in the figures, and are no part of the history."""
     notes: dict[str, None] = field(default_factory=dict)
     checkups: list[OperationResult] = field(default_factory=list)
     """The reads after each recovery. They date a loss, and do not affect the verdict."""

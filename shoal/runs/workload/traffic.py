@@ -142,7 +142,7 @@ class BackgroundTrafficRunner:
         workload = WorkloadRunner(
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
         )
-        workload.is_scripted = is_scripted
+        workload.is_scripted, workload.recording_so_far.traffic = is_scripted, number
         if not is_scripted:  # a script can end a workload, and remove its servers
             workload.on_store = self.stores.follow
         if has_bursts:

@@ -51,7 +51,13 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     values: tuple[Any, ...] | None = None
     """The whole result, where ``result`` has its size. `--json` leaves it out."""
     server: str = ""
-    """The server that a ready client has asked about a register."""
+    """The server that the client has asked, if it has chosen from a list, or asked about a register."""
+    due: float | None = None
+    """When the client wanted to send it, if `rate` has set a time. The judge uses only ``began``."""
+    wait_s: float = 0.0
+    """How much of its duration was Shoal's own delay. A wait for a free client is not."""
+    is_refused: bool = False
+    """Whether it has failed because its condition was false, as a compare-and-set can. That is an answer."""
 
     @property
     def has_values(self) -> bool:
@@ -80,6 +86,14 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
             self.server,
             self.phase,
         )
+
+
+class UnsentOperation(NamedTuple):
+    """An operation that `rate` has asked for, and for which no client was free in time."""
+
+    due: float
+    ended: float
+    """Its timeout, or the end of the workload."""
 
 
 class UnavailabilityPeriod(msgspec.Struct, frozen=True, kw_only=True):
@@ -223,6 +237,11 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     basis: WorkloadVerdictInputs | None = None
     store: StoreResult | None = None
     """The servers behind a ready client."""
+    traffic: int | None = None
+    """Its position in `traffic`, from 0; None for a history that a program has printed."""
+    targets: tuple[str, ...] = ()
+    """The servers of `to`."""
+    unsent: tuple[UnsentOperation, ...] = ()
 
     def __repr__(self) -> str:
         return f"<{self.name}, {self.verdict.word}: {self.sentence}>"

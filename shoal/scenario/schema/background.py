@@ -73,9 +73,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
 
     source: str | tuple[str, ...] = msgspec.field(name="from")
     """The container that sends the requests. A workload can have several."""
-    to: str = ""
-    """A container, service, name or address. With `system`, it defaults to the server in each client's
-    container."""
+    to: str | tuple[str, ...] = ""
+    """A container, service, name or address. With a list, a client takes the next one after an error. With
+    `system`, it defaults to the server in each client's container."""
+    rate: float | str | None = None
+    """The requests a second of the whole entry, such as `200` or `200/s`, in place of `every`. It holds
+    through an outage, and the time for which a request waits counts in its latency."""
     every: Seconds | None = None
     """The minimum time between a client's requests; by default 1s, or 100ms in a workload, 5ms with `client`,
     and 20ms for a ready client's transactions. On virtual time, workloads default to a lower rate."""
@@ -145,20 +148,41 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         return (self.source,) if isinstance(self.source, str) else self.source
 
     @property
+    def targets(self) -> tuple[str, ...]:
+        """The servers that the clients ask (the key `to`), always as a tuple, which can be empty."""
+        if isinstance(self.to, str):
+            return (self.to,) if self.to else ()
+        return self.to
+
+    @property
+    def target(self) -> str:
+        """The only server of `to`, or its first; "" if it has none."""
+        return self.targets[0] if self.targets else ""
+
+    @property
+    def rate_per_s(self) -> float | None:
+        """The key `rate` as a number, if it is given. Raises ValueError."""
+        if isinstance(self.rate, str):
+            return float(self.rate.removesuffix("/s"))
+        return self.rate
+
+    @property
     def name(self) -> str:
         """A short name for this traffic in messages."""
         if self.model:
             return f"{self.model} from {', '.join(self.source_containers)}"
-        return f"{self.kind} {self.source} -> {self.http_request}"
+        return ", ".join((f"{self.kind} {self.source} -> {self.http_request}", *self.targets[1:]))
 
     @property
     def http_request(self) -> HttpRequest:
-        """The HTTP request that this traffic sends if it has `kind: fetch`."""
-        return HttpRequest(self.to, self.method, self.body, self.status)
+        """The HTTP request that this traffic sends to its first server if it has `kind: fetch`."""
+        return HttpRequest(self.target, self.method, self.body, self.status)
 
     @property
     def every_s(self) -> float:
-        """The seconds between two requests: `every`, or its default."""
+        """The seconds between two requests: of the whole entry with `rate`, and otherwise of one client."""
+        if rate := self.rate_per_s:
+            return 1 / rate
         if self.every is not None:
             return self.every
         if self.system and self.has_command("begin"):

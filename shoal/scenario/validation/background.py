@@ -30,7 +30,7 @@ def traffic_and_watch_problems(scenario: Scenario) -> Iterator[Problem]:
     for number, traffic in enumerate(scenario.traffic):
         for path, reason in traffic_problems(traffic):
             yield ("traffic", number, *path), reason
-        if is_role(traffic.to):
+        if any(map(is_role, traffic.targets)):
             yield ("traffic", number, "to"), "only steps and chaos can name a role: write a name"
         if traffic.model and not (scenario.lasts or scenario.timeline or scenario.chaos):
             yield ("traffic", number), "the scenario ends at once: give the workload time, as in lasts: 10s"

@@ -16,6 +16,7 @@ from shoal.scenario.workload_models.table import (
 )
 
 KEYS_MAX = 1000
+RATE_MIN, RATE_MAX = 0.001, 100_000
 WORKLOAD_KEYS = (
     "clients",
     "readers",
@@ -30,14 +31,19 @@ WORKLOAD_KEYS = (
 )
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*"|--.*""")
 _PERCENT = r"(100|[0-9]{1,2}(\.[0-9]{1,6})?)"
+_RATE = re.compile(r"[0-9]+(\.[0-9]+)?(/s)?")
 _HOST = re.compile(r"[\w.-]*|([0-9a-fA-F]*:){2,7}[0-9a-fA-F.]*")
 PLACEHOLDERS = ("{value}", "{old}", "{client}")
 
 
 def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     """Yield (path in the entry, message) for each error of an entry of `traffic`."""
-    if not 0.001 <= spec.every_s <= 3600:
+    if spec.rate is not None:
+        yield from ((("rate",), reason) for reason in _rate_problems(spec))
+    elif not 0.001 <= spec.every_s <= 3600:
         yield ("every",), "traffic comes every 1ms to 1h"
+    if len(set(spec.targets)) < len(spec.targets) or "" in spec.targets or spec.to == ():
+        yield ("to",), "name each server once, and at least one"
     if spec.system:
         yield from _ready_client_problems(spec)
     for key in SYSTEM_KEYS:
@@ -50,7 +56,7 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
     for key in (*FUNCTIONS, *WORKLOAD_KEYS):
         if getattr(spec, key) is not None:
             yield (key,), f'"{key}" belongs to a workload: add model, such as "model: set"'
-    if not spec.to:
+    if spec.to == "":
         yield (), '"to" is missing here'
     if not isinstance(spec.source, str):
         yield ("from",), "only a workload runs in several containers: name one"
@@ -60,6 +66,15 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
         for key in spec.http_request.explicit_option_names:
             yield (key,), f'"{key}" belongs to an HTTP request: add "kind: fetch"'
     yield from _loss_and_latency_limit_problems(spec)
+
+
+def _rate_problems(spec: ScenarioTraffic) -> Iterator[str]:
+    if spec.every is not None:
+        yield '"rate" and "every" both say how often requests come: leave one out'
+    if isinstance(spec.rate, str) and not _RATE.fullmatch(spec.rate):
+        yield "write the number of requests a second, such as 200 or 200/s"
+    elif not RATE_MIN <= (spec.rate_per_s or 0) <= RATE_MAX:
+        yield f"traffic has {RATE_MIN:g} to {RATE_MAX:,} requests a second"
 
 
 def _ready_client_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
@@ -75,7 +90,7 @@ def _ready_client_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, .
         yield ("consistency",), f'{client} has no consistency "{spec.consistency}": choose from {choices}'
     if spec.port is not None and not 0 < spec.port < 1 << 16:
         yield ("port",), "write a port from 1 to 65535"
-    if not _HOST.fullmatch(spec.to):
+    if not all(map(_HOST.fullmatch, spec.targets)):
         yield ("to",), "write only the server's name or address here, and its port in port"
     for key in LOGIN_KEYS:
         if getattr(spec, key) is not None and key not in system.login_keys:

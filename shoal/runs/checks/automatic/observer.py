@@ -233,7 +233,7 @@ class ProgramObserver:
         for sample in self.traffic.samples:
             spec = specs[sample.traffic]
             if sample.ok and spec.kind == "fetch":  # the kernel answers a ping, whatever the program does
-                times.setdefault((spec.source_containers[0], spec.to), []).append(sample.ended)
+                times.setdefault((spec.source_containers[0], spec.target), []).append(sample.ended)
         for workload in self.traffic.workloads:
             for operation in workload.recording_so_far.operations:
                 if operation.outcome == "ok":

@@ -208,7 +208,7 @@ def _names_used_by(scenario: model.Scenario) -> set[str]:
     """Return the names of the containers and services that traffic, watches and commands use."""
     names = {step.container for step in scenario.timeline if isinstance(step, model.ExecStep)}
     for traffic in scenario.traffic:
-        names.update((*traffic.source_containers, hostname_of(traffic.to)))
+        names.update((*traffic.source_containers, *map(hostname_of, traffic.targets)))
     for watch in scenario.watch.values():
         names.update(watch.containers)
     for setup in scenario.setup:

@@ -113,10 +113,9 @@ class TrafficCheck:
         """The programs that answer. For a workload, its own containers stand for them."""
         if self.spec.model:
             return self._senders
-        return (
-            servers_of(self.facts.programs, self.facts.contacts, self.sources[0], self.spec.to)
-            or self._senders
-        )
+        programs, contacts = self.facts.programs, self.facts.contacts
+        servers = (servers_of(programs, contacts, self.sources[0], name) for name in self.spec.targets)
+        return frozenset[str]().union(*servers) or self._senders
 
     @cached_property
     def _reach(self) -> excuses.Reach:
@@ -177,8 +176,8 @@ class TrafficCheck:
         for step in self.facts.scenario.timeline:
             if not isinstance(step, model.ExpectStep) or step.source not in self.sources or spec.model:
                 continue
-            is_unreachable = step.reachable is False and step.to == hostname_of(spec.to)
-            is_unknown = step.addresses == () and step.resolves == hostname_of(spec.to)
+            is_unreachable = step.reachable is False and step.to == hostname_of(spec.target)
+            is_unknown = step.addresses == () and step.resolves == hostname_of(spec.target)
             is_current = step.at > self._worked_at and not excuses.is_during_fault(
                 self.facts, self._reach, step.at
             )
