@@ -61,6 +61,14 @@ def seed_option[Command: Callable[..., Any]](text: str) -> Callable[[Command], C
     return click.option("--seed", type=click.IntRange(min=0), default=0, show_default=True, help=text)
 
 
+random_latencies_option = click.option(
+    "--random-latencies/--fixed-latencies",
+    default=None,
+    help="Let the seed draw further latencies, which exposes races, or keep the network as it is written. "
+    "By default, only a search and a scenario with chaos draw them.",
+)
+
+
 def combine_click_options[Command: Callable[..., Any]](
     *options: Callable[[Any], Any],
 ) -> Callable[[Command], Command]:

@@ -148,7 +148,8 @@ class VirtualTimePlayer(SeedPlayer[Result, None, _PlayedFile]):
         settings = {
             name: value for name, value in self.scenario.settings.items() if name not in engine.options.python
         }
-        file = self.writer.save_scenario(replace(shrunk, settings=settings), wanted)
+        saved = replace(shrunk, settings=settings, random_latencies=smaller.has_random_latencies or None)
+        file = self.writer.save_scenario(saved, wanted)
         if file is None:
             return None
         size = f"{len(shrunk.timeline)} of {len(drawn.timeline)} steps"
@@ -207,7 +208,8 @@ class ReconvergenceRunner:
     def _command_for_all_seeds(self) -> str:
         seeds, command = self._seeds_option, self.engine.shell_command_for(self.engine.file)
         first = f" --seed {self._player.request.seeds[0]}" if is_seed_count(seeds) else ""
-        return f"{command}{first} --seeds {shlex.quote(seeds)} --reconvergence"
+        fixed = "" if self.scenario.random_latencies else " --fixed-latencies"
+        return f"{command}{first} --seeds {shlex.quote(seeds)}{fixed} --reconvergence"
 
     def _print_table(self) -> None:
         print_engine_choice(self.engine, self.scenario)
@@ -219,7 +221,7 @@ class ReconvergenceRunner:
             click.echo("There is nothing to recover from: the scenario has no fault, pause or restart.")
         click.echo(f"{runs}.")
         if not runs.worst_run.passed:
-            print_next_step(f"{self.engine.shell_command_for(self.engine.file)} --seed {runs.worst_run.seed}")
+            print_next_step(self._player.replay_command(runs.worst_run))
         elif times and self.writer.html is None:
             print_next_step(f"{self._command_for_all_seeds()} --report times.html", "to see the distribution")
 

@@ -23,6 +23,7 @@ from shoal.runs.faults.fork import remove_faults_after_times
 from shoal.runs.log import Emit
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.random_latencies import for_single_run
 from shoal.scenario.schema.variant import FaultSelection
 from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.web.runs import RunRecording
@@ -38,6 +39,8 @@ class EngineOptions:
     allow_local: bool = False
     without: Sequence[str] = ()
     accept: Sequence[str] = ()
+    latencies_option: str = ""
+    """--random-latencies or --fixed-latencies, if a single run of the file needs it to play as these do."""
     replay: str = ""
     cluster: str = ""
     """The name of the running cluster from which images are taken; "" to use registries."""
@@ -76,7 +79,11 @@ class Engine(ABC):
 
     def replay_command(self, file: Path, result: Result) -> str:
         """Return the command that repeats a run."""
-        return " --without ".join([f"{self.shell_command_for(file)} --seed {result.seed}", *self.without])
+        command = f"{self.shell_command_for(file)} --seed {result.seed}"
+        # Seed 0 never draws, and a shrunk scenario has the key.
+        if self.options.latencies_option and result.seed and file == self.file:
+            command += f" {self.options.latencies_option}"
+        return " --without ".join([command, *self.without])
 
     def close(self) -> None:
         """Release the resources that the engine has prepared for its runs."""
@@ -164,6 +171,13 @@ class Engine(ABC):
         Return the smallest scenario found that fails in the same way, with its result, or None if there is no
         such scenario.
         """
+
+
+def latencies_option_for(in_file: Scenario, played: Scenario) -> str:
+    """Return the option with which a single run of a file gets the latencies of ``played``, or ""."""
+    if played.random_latencies == for_single_run(in_file).random_latencies:
+        return ""
+    return "--random-latencies" if played.random_latencies else "--fixed-latencies"
 
 
 def sim_command_for(file: Path, python: Mapping[str, str], *, allow_local: bool) -> str:

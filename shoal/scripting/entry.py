@@ -31,6 +31,7 @@ from shoal.scenario.files.load import load
 from shoal.scenario.files.sites import complete_sites, read_table_in
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import ALLOWANCES, Scenario
+from shoal.scenario.schema.random_latencies import for_single_run
 from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.topology import InvalidSites, node_settings_of, topology_of
 from shoal.scripting.session import (
@@ -225,13 +226,20 @@ def _yield_swarm_then_check_verdict(session: ScriptSession) -> Iterator[Swarm]:
 
 
 def play(
-    scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool = False, allow_local: bool = False
+    scenario: str | Path,
+    seed: int = 0,
+    *,
+    live: bool = False,
+    guest: bool = False,
+    allow_local: bool = False,
+    random_latencies: bool | None = None,
 ) -> Result:
     """Play a scenario file on virtual time or, with ``live``, on a live cluster of its own.
 
     On virtual time, a scenario with real programs runs in the guest kernel; ``guest`` forces that for any
     scenario. ``seed`` determines the random faults of `chaos`, also on a live cluster. ``allow_local`` lets
-    the scenario's settings and commands act on this machine. Raises ScenarioError if the file is invalid.
+    the scenario's settings and commands act on this machine. With ``random_latencies``, the seed also draws
+    latencies, as in a search; by default it does only with `chaos`. Raises ScenarioError for an invalid file.
     The verdict of the result is passed, failed or undecided:
 
     >>> play("examples/partition.yaml", seed=3).verdict.word
@@ -239,6 +247,8 @@ def play(
     """
     if live and guest:
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
+    if live and random_latencies:
+        raise ValueError("only virtual time has random latencies: leave out live or random_latencies")
     if live:
         read = load(Path(scenario), allow_local=allow_local, projects=ComposeReader(read_model))
         ScriptWarner(read.settings).look_at(read)
@@ -251,6 +261,7 @@ def play(
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest, allow_local=allow_local)
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")
     ScriptWarner(read.settings).look_at(read)
+    read = for_single_run(read, random_latencies)
     if choice.is_guest:
         with closing(
             create_engine(Path(scenario), EngineOptions(guest=guest, allow_local=allow_local), choice)

@@ -14,6 +14,7 @@ from shoal.cli.output import (
     dask_options,
     local_images_option,
     python_interpreter_option,
+    random_latencies_option,
     seed_option,
 )
 from shoal.cli.parameter_types import CLUSTER, TIME
@@ -33,7 +34,7 @@ lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.sim_runs import ReconvergenceRunner, VirtualTimePlayer, print_engine_choice
 lazy from shoal.engines.choice import choose_engine, load_scenario_and_choose_engine, require_engine
 lazy from shoal.engines.creation import create_engine
-lazy from shoal.engines.engine import Engine, EngineOptions
+lazy from shoal.engines.engine import Engine, EngineOptions, latencies_option_for
 lazy from shoal.engines.guest.engine import GuestKernelEngine
 lazy from shoal.engines.progress import Progress
 lazy from shoal.engines.python_warning import warn_in_command
@@ -44,6 +45,7 @@ lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.results import guest_run
 lazy from shoal.scenario.results.result import Result
 lazy from shoal.scenario.schema.model import Scenario
+lazy from shoal.scenario.schema.random_latencies import for_search, for_single_run
 lazy from shoal.testbed.interface import Unsupported
 
 _PROMPT = (
@@ -64,7 +66,8 @@ EXCLUDES = {
 
 @click.command()
 @click.argument("file", type=click.Path(path_type=Path))
-@seed_option("Seed for all random choices. Seed 0 adds no random delays.")
+@seed_option("Seed for all random choices.")
+@random_latencies_option
 @add_seed_search_options
 @accept_option
 @click.option(
@@ -119,7 +122,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
     shoal sim compose.yaml                       search a database cluster
-    shoal sim mine.yaml --seed 412 --debug       stop at the failure
+    shoal sim mine.yaml --seed 412 --random-latencies --debug   stop at a search's failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
 
     FILE is a scenario, or a Compose project. For a project, Shoal finds the stores that run in it, saves a
@@ -206,12 +209,15 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
     if options["replay"] and not guest_run.ID.fullmatch(options["replay"]):
         raise click.BadParameter("copy it from the command that the run has printed", param_hint="--replay")
     warn_in_command(scenario, file)
+    decide = for_single_run if options["seeds"] is None and options["budget"] is None else for_search
+    in_file, scenario = scenario, decide(scenario, options["random_latencies"])
     engine_options = EngineOptions(
         guest=options["guest"],
         python=options["python"],
         allow_local=options["allow_local"],
         without=options["without"],
         accept=options["accept"],
+        latencies_option=latencies_option_for(in_file, scenario),
         replay=options["replay"] or "",
         cluster=options["name"] or "",
         local_images=not options["no_local_images"],

@@ -15,14 +15,16 @@ from shoal.cli.output import (
     name_option,
     print_json,
     python_interpreter_option,
+    random_latencies_option,
 )
-lazy from shoal.engines.engine import sim_command_for
+lazy from shoal.engines.engine import latencies_option_for, sim_command_for
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.engines.simulator.playback import SimulationPageSource
 lazy from shoal.node.config import ConfigError
 lazy from shoal.node.errors import NodeError
 lazy from shoal.runs.faults.chaos import generate_scenario_for_seed
 lazy from shoal.scenario.files.load import ScenarioError, load
+lazy from shoal.scenario.schema.random_latencies import for_single_run
 lazy from shoal.web.address import open_live_page_socket
 lazy from shoal.web.server import LivePageServer
 lazy from shoal.web.sources import ClusterPageSource, PageDataSource
@@ -42,6 +44,7 @@ lazy from shoal.web.sources import ClusterPageSource, PageDataSource
     help="Listen on all addresses, so that Docker can publish the port at 127.0.0.1.",
 )
 @click.option("--seed", type=click.IntRange(min=0), help="With FILE: the seed of the run.  [default: 0]")
+@random_latencies_option
 @allow_local_option
 @python_interpreter_option
 @name_option
@@ -59,17 +62,20 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     if file is None:
         if seed is not None or python or options["allow_local"]:
             raise click.UsageError("--seed, --python and --allow-local are for a scenario: name its file")
+        if options["random_latencies"] is not None:
+            raise click.UsageError("only a scenario has random or fixed latencies: name its file")
         source: PageDataSource = ClusterPageSource(name)
     else:
         try:
-            scenario = generate_scenario_for_seed(
-                load(file, simulated=True, allow_local=options["allow_local"]), seed or 0
-            )
+            in_file = load(file, simulated=True, allow_local=options["allow_local"])
+            scenario = for_single_run(in_file, options["random_latencies"])
+            scenario = generate_scenario_for_seed(scenario, seed or 0)
             click.echo(f"{scenario.title}: playing it ...", err=True)
             scenario = replace(scenario, settings=scenario.settings | python)
             warn_in_command(scenario, file)
             again = sim_command_for(file, python, allow_local=options["allow_local"])
-            source = SimulationPageSource(scenario, seed or 0, f"{again} --seed {seed or 0}")
+            again = f"{again} --seed {seed or 0} {latencies_option_for(in_file, scenario)}".rstrip()
+            source = SimulationPageSource(scenario, seed or 0, again)
         except (ScenarioError, ConfigError, NodeError) as error:
             return report_error(error)
     address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - the user's choice

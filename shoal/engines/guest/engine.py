@@ -118,6 +118,8 @@ class GuestKernelEngine(Engine):
         self, scenario: Scenario, seed: int, selection: FaultSelection, other_seed: int
     ) -> Result:
         experiment, alike = self.prepare_experiment(scenario, seed), seeds_likely_to_fail_alike(seed)
+        if other_seed:
+            scenario = replace(scenario, random_latencies=True)
         return experiment.play_variation(scenario, alike[other_seed], self.without, Variation(selection))[0]
 
     def survey_stores(self, scenario: Scenario) -> Result:

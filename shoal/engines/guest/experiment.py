@@ -41,6 +41,7 @@ from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.random_latencies import draws_latencies
 from shoal.testbed.interface import Unsupported
 from shoal.testbed.transcript import ContainerLogGap
 from shoal.web.runs import RunRecording
@@ -144,8 +145,8 @@ class Experiment:
         with GuestMachine(replace(root.boot, stop_s=stop_s)) as machine:
             machine.queue_message(root.deploy)
             request = self._prepared.build_play_request(scenario, without, seed)
-            variation = Variation(sends_files=stop_s is None)
-            machine.queue_play_request(structs.replace(request, variation=variation), cancelled)
+            request = structs.replace(request, variation=Variation(sends_files=stop_s is None))
+            machine.queue_play_request(request, cancelled, stalls=draws_latencies(scenario, seed))
             yield machine
 
     @contextmanager
@@ -153,7 +154,7 @@ class Experiment:
         self, scenario: Scenario, request: Play, cancelled: threading.Event | None
     ) -> Iterator[GuestMachine]:
         with SNAPSHOTS.borrow_guest(self.snapshot_key_for(scenario, request.seed)) as machine:
-            machine.queue_play_request(request, cancelled)
+            machine.queue_play_request(request, cancelled, stalls=draws_latencies(scenario, request.seed))
             yield machine
 
     def snapshot_key_for(self, scenario: Scenario, seed: int) -> SnapshotKey:
@@ -228,8 +229,9 @@ class Experiment:
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         result = result_of(message, inputs, self._boot)
         notes = (*self._prepared.notes, *result.notes, *self._keep_files(result, written))
-        self._last = last = structs.replace(result, notes=notes), message
-        return last[0]
+        result = structs.replace(result, notes=notes, has_random_latencies=draws_latencies(scenario, seed))
+        self._last = result, message
+        return result
 
     def _keep_files(self, result: Result, written: WrittenFiles | None) -> list[str]:
         """Store a run's written files once, however often it is played, and return notes on them."""

@@ -182,14 +182,18 @@ class GuestMachine:
         """Queue a message for the guest. It is sent while the caller waits in `receive_message`."""
         self._unsent += encode_frame(message)
 
-    def queue_play_request(self, request: Play, cancelled: threading.Event | None = None) -> None:
+    def queue_play_request(
+        self, request: Play, cancelled: threading.Event | None = None, *, stalls: bool = True
+    ) -> None:
         """Queue the request that makes the guest play a scenario.
 
         Call this after queuing the Deploy message, or after the previous run has ended. Another thread can
         abort the run by setting the event ``cancelled``; `receive_message` then raises GuestExitedEarly.
+        With ``stalls``, the seed delays the containers' threads at random, which are the guest's latencies.
         """
+        stall_us = _max_thread_stall_us(request.seed) if stalls else 0
         self._cancelled, self._left_s = cancelled or threading.Event(), self._left_for_branch_s
-        self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, _max_thread_stall_us(request.seed))
+        self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, stall_us)
         self.queue_message(request)
 
     def _write_queued_bytes(self) -> None:

@@ -227,6 +227,7 @@ class PreparedGuestFiles:
         if "python" in self._images.built_in:
             settings["python"] = self._python
         scenario = structs.replace(scenario, settings=settings, compose=scenario.compose and "compose.yaml")
+        scenario = structs.replace(scenario, random_latencies=None)  # the kernel gets that with its order
         return self._replace_digests_with_tags(
             scenario_to_yaml(map_folder_paths(scenario, self._mounts.guest_path_of))
         )

@@ -64,6 +64,8 @@ class SimulatorEngine(Engine):
         self, scenario: Scenario, seed: int, selection: FaultSelection, other_seed: int
     ) -> Result:
         selected = with_selected_faults(self.scenario_for_seed(scenario, seed), selection)
+        if other_seed:
+            selected = replace(selected, random_latencies=True)
         return simulator.play(selected, seed + other_seed).result
 
     def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:

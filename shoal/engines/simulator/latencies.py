@@ -1,7 +1,8 @@
 """Chooses the latencies of a simulated world from its seed.
 
-With seed 0, latencies are fixed, and the steps of a scenario happen exactly at the times in its file. Every
-other seed draws its own latencies. That reorders nearly simultaneous events, which exposes races.
+With the default Timing, latencies are fixed, and the steps of a scenario happen exactly at the times in its
+file. In a search, every seed above 0 draws its own. That reorders nearly simultaneous events, which exposes
+races.
 """
 
 import math
@@ -11,7 +12,7 @@ from dataclasses import dataclass
 from shoal.engines.simulator.transport import Latency
 
 STORE = Latency(0.001, 0.0)
-"""The latency of an operation on the swarm's store with seed 0."""
+"""The latency of an operation on the swarm's store, unless it is drawn."""
 INSTANT = Latency(0.0, 0.0)
 
 
@@ -29,7 +30,7 @@ class Timing:
 
 
 def latencies_for_seed(seed: int) -> Timing:
-    """Choose the latencies for a seed."""
+    """Choose the latencies for a seed of a search."""
     if seed == 0:
         return Timing()
     rng = random.Random(f"{seed}/timing")

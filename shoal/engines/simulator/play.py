@@ -15,6 +15,7 @@ import msgspec
 from shoal.engines.search.replays import confirm_by_replay
 from shoal.engines.simulator import loop
 from shoal.engines.simulator.kernel.runtime import require_jail_support
+from shoal.engines.simulator.latencies import Timing, latencies_for_seed
 from shoal.engines.simulator.message_recorder import ContainerMessageRecorder
 from shoal.engines.simulator.testbed import SimulatedTestbed, open_simulation
 from shoal.engines.simulator.world import World, WorldListener, rng_for_component
@@ -26,6 +27,7 @@ from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.declared import all_programs, is_python
 from shoal.scenario.schema.model import AnyStep, Scenario
+from shoal.scenario.schema.random_latencies import draws_latencies
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.validation.needs import simulator_problems, stubbed_images
 from shoal.testbed.exchanges import NodeRequestRecord, describe_request_and_response
@@ -177,8 +179,13 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultW
         if options.trace:
             _TrafficTracer(world)
 
+    draws = draws_latencies(scenario, seed)
     world, testbed = await open_simulation(
-        seed, scenario.nodes, settings=node_settings_of(scenario), before_start=attach_listeners
+        seed,
+        scenario.nodes,
+        settings=node_settings_of(scenario),
+        timing=latencies_for_seed(seed) if draws else Timing(),
+        before_start=attach_listeners,
     )
     log = world.log.telemetry_for_node("scenario")
 
@@ -217,6 +224,7 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultW
         result.with_further_outcome(SHOAL_IS_SOUND.judged(crashes)),
         story=_event_log_lines(world, start),
         stubs=stubbed_images(scenario),
+        has_random_latencies=draws,
     )
     if result.verdict.findings or options.is_replay:
         # At equal times, program output sorts first: it is the cause, and the story's event the effect.

@@ -110,4 +110,5 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
             changed.append("the guest's date")
         if changed:
             return f"this is no replay of {wanted}. What has changed: {'; '.join(changed)}"
-        return f"this is no replay of {wanted}, though no input has changed: is it the same seed?"
+        question = "is it the same seed, with the same choice of --random-latencies?"
+        return f"this is no replay of {wanted}, though no input has changed: {question}"

@@ -202,6 +202,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """Where the steps differed from what the file says, such as faults that came late."""
     delays: DelayTotals | None = None
     """The packets that links and faults have delayed, and how late they arrived. The simulator has None."""
+    distortions: tuple[str, ...] = ()
+    """How Shoal's own lateness has changed a figure of this live run; empty if its figures are sound."""
+    has_random_latencies: bool = False
+    """Whether the seed has drawn latencies, as in a search. The figures then include them."""
     engine_reason: str = ""
     """Which engine has played a run on virtual time, and why."""
     stubs: tuple[str, ...] = ()

@@ -345,6 +345,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Commands whose answers give containers roles, as in `role=master`."""
     chaos: tuple[ScenarioChaos, ...] = ()
     """Random faults, added to the timeline."""
+    random_latencies: bool | None = None
+    """Whether seeds above 0 draw further latencies on virtual time. If unset, they do in a search and with
+    `chaos`. In a sweep, they never do."""
     timeline: tuple[AnyStep, ...] = ()
     """Actions, faults and expectations."""
     finding: SavedFinding | None = None
