@@ -62,7 +62,9 @@ def generate_fault_command(row: type[FaultStep], spec: ChaosCommand) -> click.Co
     run = fault_command_decorator(effect, wire=not row.only_planes, after=spec.after)(build_step)
     for field in reversed([field for field in fields(row) if field.name not in FaultStep.__struct_fields__]):
         plain, param = (
-            get_args(field.type) if get_origin(field.type) is Annotated else (field.type, ChaosCliParameter())
+            get_args(field.type)[:2]
+            if get_origin(field.type) is Annotated
+            else (field.type, ChaosCliParameter())
         )
         types[field.name] = plain
         name, parser = param.name or field.name.replace("_", "-"), _TYPES.get(param.unit or plain, plain)

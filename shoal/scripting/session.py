@@ -29,6 +29,7 @@ from shoal.runs.background import is_background_step
 from shoal.runs.run import Run
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
 from shoal.scenario.files.paths import with_absolute_folders
+from shoal.scenario.files.typed_texts import with_typed_texts
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.declared import all_programs, is_python
@@ -423,7 +424,8 @@ def _build_step(action: str, options: dict[str, Any]) -> AnyStep:
     """Build a step from its fields. Raises ValueError, which names fields as the Python API does."""
     fields = {"do": action, "at": 0.0, **options}
     try:
-        step: AnyStep = msgspec.convert(fields, prepared(AnyStep), dec_hook=_decode_duration)
+        typed = with_typed_texts(fields, AnyStep)
+        step: AnyStep = msgspec.convert(typed, prepared(AnyStep), dec_hook=_decode_duration)
     except msgspec.ValidationError as error:
         reason = explain_step_error(error, fields).replace(
             '"for"', '"seconds"'
@@ -440,7 +442,8 @@ def build_partial_scenario(call: str, fields: dict[str, Any]) -> model.Scenario:
     """
     plain = {"title": "", **fields}
     try:
-        return msgspec.convert(plain, prepared(model.Scenario), dec_hook=_decode_duration)
+        typed = with_typed_texts(plain, model.Scenario)
+        return msgspec.convert(typed, prepared(model.Scenario), dec_hook=_decode_duration)
     except msgspec.ValidationError as error:
         raise ValueError(f"{call}: {explain_error(error, plain)}") from None
 

@@ -16,7 +16,8 @@ import shoal
 from shoal.cli.main import shoal as main_command
 from shoal.course.loading import load as lab_files
 from shoal.node.programs.table import PROGRAMS
-from shoal.scenario.files.load import convert_and_validate, parse_yaml, read_file
+from shoal.scenario.files.load import convert_and_validate, read_file
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.schema.model import Scenario
 from tests.promises.releases import LAST_RELEASE, ROOT, check_out
 

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.files.load import load, parse_yaml
+from shoal.scenario.files.load import load
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.saved_finding import FINDING_KINDS
 from shoal.trial.plan.experiment import Method

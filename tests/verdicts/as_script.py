@@ -1,6 +1,7 @@
 """Does with a script's calls what a scenario file says, so that one list of cases serves all front ends."""
 
-from shoal.scenario.files.load import parse, parse_yaml
+from shoal.scenario.files.load import parse
+from shoal.scenario.files.located_yaml import parse_yaml
 
 
 def options_of(text):

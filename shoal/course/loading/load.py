@@ -29,7 +29,8 @@ from shoal.course.loading.lab_errors import find_cluster_section_errors, find_la
 from shoal.course.loading.lab_files import find_missing_file_errors, read_lab_files, read_starter_files
 from shoal.node.model.gaps import Gap
 from shoal.node.text import TextDecodeError, decode_text
-from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml, raise_first_problem
+from shoal.scenario.files.load import ScenarioError, convert_and_validate
+from shoal.scenario.files.located_yaml import parse_yaml, raise_first_problem
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.scenario.files.round_trips import TableError
 from shoal.scenario.files.sites import complete_sites, read_table_in

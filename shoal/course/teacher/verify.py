@@ -17,7 +17,8 @@ from shoal.course.loading.load import load, read_text
 from shoal.course.students import ANSWERS
 from shoal.course.submissions import add_starter_library
 from shoal.course.teacher.readable_answers import find_leaked_answers
-from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml
+from shoal.scenario.files.load import ScenarioError, convert_and_validate
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.schema.values import Struct
 
 SOLUTION = "solution"

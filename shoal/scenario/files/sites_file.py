@@ -3,8 +3,9 @@
 from pathlib import Path
 
 from shoal.node.topology import Topology
-from shoal.scenario.files.load import ScenarioError, parse_yaml, read_text, scenario_from_parsed_yaml
+from shoal.scenario.files.load import ScenarioError, read_text, scenario_from_parsed_yaml
 from shoal.scenario.files.load_errors import suggest_alternative
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.topology import topology_of
 

@@ -27,8 +27,8 @@ def scenario_to_yaml(scenario: Scenario, *, is_compact: bool = False) -> str:
             del plain["timeline"][number]["id"]
     if not is_compact:
         return yaml.dump(plain, Dumper=Yaml12Dumper, sort_keys=False, allow_unicode=True, width=110)
-    steps = [f"  - {_to_flow_yaml(step)}\n" for step in plain.pop("timeline", ())]
-    head = "".join(f"{key}: {_to_flow_yaml(value)}\n" for key, value in plain.items())
+    steps = [f"  - {to_flow_yaml(step)}\n" for step in plain.pop("timeline", ())]
+    head = "".join(f"{key}: {to_flow_yaml(value)}\n" for key, value in plain.items())
     return f"{head}timeline:\n{''.join(steps)}" if steps else head
 
 
@@ -37,13 +37,14 @@ def scenario_to_short_yaml(scenario: Scenario) -> str:
     lines = []
     for key, value in _to_builtins(scenario).items():
         if isinstance(value, list) and value and isinstance(value[0], dict):
-            lines += [f"{key}:", *(f"  - {_to_flow_yaml(entry)}" for entry in value)]
+            lines += [f"{key}:", *(f"  - {to_flow_yaml(entry)}" for entry in value)]
         else:
-            lines.append(f"{key}: {_to_flow_yaml(value)}")
+            lines.append(f"{key}: {to_flow_yaml(value)}")
     return "".join(f"{line}\n" for line in lines)
 
 
-def _to_flow_yaml(value: object) -> str:
+def to_flow_yaml(value: object) -> str:
+    """Serialize a plain value as one line of YAML."""
     listed = yaml.dump(
         [value],
         Dumper=Yaml12Dumper,

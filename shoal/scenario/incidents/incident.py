@@ -13,7 +13,8 @@ from typing import Any
 import msgspec
 
 from shoal.node.model.times import parse_duration
-from shoal.scenario.files.load import ScenarioError, parse_yaml, scenario_from_parsed_yaml
+from shoal.scenario.files.load import ScenarioError, scenario_from_parsed_yaml
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.system.decoding import prepared

@@ -11,7 +11,7 @@ from shoal.judge.isolation.levels import LEVELS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.operations import ScenarioCarry
 from shoal.scenario.schema.operations import ScenarioCommand as ScenarioCommand
-from shoal.scenario.schema.values import Seconds, Struct, seconds
+from shoal.scenario.schema.values import Fraction, Seconds, Struct, seconds
 from shoal.scenario.workload_models.base import WorkloadModel
 from shoal.scenario.workload_models.table import FUNCTIONS, MODELS
 
@@ -132,7 +132,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The level that list-append checks; by default serializable."""
     recovery: Seconds | None = None
     """A write must succeed within this time after the last fault."""
-    reads: float | None = None
+    reads: Fraction | None = None
     """The share of reads; by default 0.5, or 0.05 for a log. By default, a set is read only at the end."""
     settle: Seconds | None = None
     """How long the traffic may take to work again once the timeline is over and the containers run, and how

@@ -6,7 +6,7 @@ import msgspec
 
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.step import Step
-from shoal.scenario.schema.values import Seconds, seconds
+from shoal.scenario.schema.values import BitsPerSecond, Seconds, seconds
 
 
 class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
@@ -32,7 +32,7 @@ class ExpectStep(Step, tag="expect", frozen=True, kw_only=True):
     """The HTTP body, sent as JSON if it begins with `{` or `[`, else as a form."""
     status: Statuses | None = None
     """The expected HTTP status; by default any below 400."""
-    throughput: float = 0.0
+    throughput: BitsPerSecond = 0.0
     """The minimum TCP throughput between `from` and `to`, in bits per second."""
     service: str = ""
     """The service for `running`, `on`, `update`, `task_error` and `converged`."""

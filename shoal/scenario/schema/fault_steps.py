@@ -23,11 +23,11 @@ from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep as LoseReplyStep
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
-from shoal.scenario.schema.values import Seconds, seconds
+from shoal.scenario.schema.values import BANDWIDTH, BYTES, FRACTION, Seconds, seconds
 
 EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
 _SHAPE_TEXTS = {"ring": "into overlapping majorities (ring)", "bridge": "into overlapping halves (bridge)"}
-Fraction = Annotated[float, ChaosCliParameter(unit="fraction")]
+Fraction = Annotated[float, ChaosCliParameter(unit="fraction"), FRACTION]
 
 
 class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
@@ -75,7 +75,7 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
     """Drops packets and calls at random."""
 
     rate: Fraction
-    """The fraction of packets to drop, from 0 to 1."""
+    """The fraction of packets to drop, as in `5%` or `0.05`."""
     burst: Annotated[float, ChaosCliParameter("Mean number of packets that are lost in a row.")] = 1.0
 
     command = ChaosCommand(
@@ -119,7 +119,7 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
     """Holds some packets back, so that later packets arrive first."""
 
     rate: Fraction
-    """The fraction of packets to reorder, from 0 to 1."""
+    """The fraction of packets to reorder, as in `5%` or `0.05`."""
     hold: Annotated[Seconds, ChaosCliParameter("How long a reordered packet is held back.")] = seconds(0.01)
 
     command = ChaosCommand(
@@ -136,10 +136,10 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
 
 
 class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets, from 0 to 1, arrives twice."""
+    """A fraction `rate` of all packets arrives twice."""
 
     rate: Fraction
-    """The fraction of packets to duplicate, from 0 to 1."""
+    """The fraction of packets to duplicate, as in `5%` or `0.05`."""
 
     command = ChaosCommand(
         "duplicate",
@@ -154,10 +154,10 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
 
 
 class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
-    """Flips one bit in a fraction `rate` of all packets, from 0 to 1. The receiver drops most of them."""
+    """Flips one bit in a fraction `rate` of all packets. The receiver drops most of them."""
 
     rate: Fraction
-    """The fraction of packets to corrupt, from 0 to 1."""
+    """The fraction of packets to corrupt, as in `5%` or `0.05`."""
 
     command = ChaosCommand(
         "corrupt",
@@ -174,11 +174,11 @@ class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
 class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
     """Limits the bandwidth to each peer. Excess packets wait in a queue, and are lost if it is full."""
 
-    bits_per_second: Annotated[float, ChaosCliParameter(name="rate", unit="bandwidth")]
-    """The limit for each peer."""
-    queue_bytes: Annotated[int, ChaosCliParameter("Bytes that can wait in the queue.", "queue", "bytes")] = (
-        256 << 10
-    )
+    bits_per_second: Annotated[float, ChaosCliParameter(name="rate", unit="bandwidth"), BANDWIDTH]
+    """The limit for each peer, as in `10mbit`."""
+    queue_bytes: Annotated[
+        int, ChaosCliParameter("Bytes that can wait in the queue.", "queue", "bytes"), BYTES
+    ] = 256 << 10
 
     command = ChaosCommand(
         "bandwidth",

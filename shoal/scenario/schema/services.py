@@ -5,7 +5,7 @@ from typing import Literal
 import msgspec
 
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
-from shoal.scenario.schema.values import Seconds, Struct, seconds
+from shoal.scenario.schema.values import Fraction, Seconds, Struct, seconds
 
 
 class HealthCheck(Struct, frozen=True, kw_only=True):
@@ -35,7 +35,7 @@ class UpdateConfig(Struct, frozen=True, kw_only=True):
     """A new task that ends within this time has failed."""
     failure_action: Literal["pause", "continue", "rollback"] = "pause"
     """What happens when the update fails."""
-    max_failure_ratio: float = 0.0
+    max_failure_ratio: Fraction = 0.0
     """The fraction of tasks that may fail before the update fails."""
     order: Literal["stop-first", "start-first"] = "stop-first"
     """Whether the old task stops before or after its replacement starts."""

@@ -11,7 +11,8 @@ from click.testing import CliRunner
 
 from shoal.cli.commands.scenario import list_steps
 from shoal.scenario.files.compose_files import is_compose_project
-from shoal.scenario.files.load import ScenarioError, load, parse, parse_yaml
+from shoal.scenario.files.load import ScenarioError, load, parse
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.fault_steps import PartitionStep

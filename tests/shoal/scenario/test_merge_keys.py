@@ -2,7 +2,8 @@
 
 import pytest
 
-from shoal.scenario.files.load import ScenarioError, parse, parse_yaml
+from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.files.located_yaml import parse_yaml
 from shoal.scenario.files.write import scenario_to_yaml
 
 ANCHORS = "a: &a {p: 1, q: 1}\nb: &b {<<: *a, q: 2, r: 2}\n"
