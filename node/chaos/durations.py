@@ -21,5 +21,5 @@ def span(seconds: float) -> str:
 
 def check_delay(what: str, seconds: float) -> None:
     """Raise InvalidParameter unless a fault can delay traffic by this time."""
-    if not (math.isfinite(seconds) and 0 < seconds <= DELAY_S_MAX):
-        raise InvalidParameter(f"{what} takes above 0 and at most {DELAY_S_MAX:g} seconds, not {seconds:g}")
+    if not (math.isfinite(seconds) and 0 <= seconds <= DELAY_S_MAX):
+        raise InvalidParameter(f"{what} takes 0 to {DELAY_S_MAX:g} seconds, not {seconds:g}")

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 from shoal.cluster.node_containers import list_node_containers, task_and_service_names
 from shoal.cluster.record import ClusterError, NodeEntry
-from shoal.docker.compose.replicas import ALL, describe_unaffected_replicas, expand_container_lists
+from shoal.docker.compose.replicas import describe_unaffected_replicas
+from shoal.scenario.schema.replicas import ALL, expand_container_lists
 from shoal.scenario.schema.step import FaultStep
 
 LABEL = "com.docker.compose."

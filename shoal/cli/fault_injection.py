@@ -97,7 +97,10 @@ def fault_command_decorator(
         @functools.wraps(build_step)
         def command(name: str, as_json: bool, **values: Any) -> None:
             scope = pop_scope_options(values)
-            inject_and_print_fault(name, build_step(**values, **scope), as_json=as_json, after=after)
+            step = build_step(**values, **scope)
+            if step.is_baseline:
+                raise click.UsageError("this fault would change nothing: give an amount above 0")
+            inject_and_print_fault(name, step, as_json=as_json, after=after)
 
         return command
 

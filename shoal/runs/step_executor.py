@@ -131,6 +131,9 @@ class StepExecutor:
     # -- faults -----------------------------------------------------------------------------------
 
     async def _begin_fault(self, number: int, step: FaultStep | model.DiskStep) -> str:
+        if step.is_baseline:  # its times are recorded all the same, to align the runs of a sweep
+            self.record.record_fault_start(number, step).expires = self._testbed.now() + step.lasts
+            return ""
         await self.lateness.before_step(step)
         fault, warnings = self.record.record_fault_start(number, step), ""
         try:
@@ -181,7 +184,7 @@ class StepExecutor:
         return "\n".join(warnings)
 
     async def _inject_disk_fault(self, step: model.DiskStep) -> Callable[[], int]:
-        if bool(step.node) == bool(step.container) or not (step.delay > 0 or step.injected_errno):
+        if bool(step.node) == bool(step.container) or not (step.delay_s > 0 or step.injected_errno):
             raise InvalidParameter(
                 "a fault of a disk needs a node or a container, and delay, full or failing"
             )

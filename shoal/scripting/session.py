@@ -17,7 +17,7 @@ import msgspec
 from shoal.docker import api
 from shoal.docker.api import recognition
 from shoal.docker.api.errors import EngineApiError
-from shoal.docker.compose.replicas import expand_replicas_in_step, replicas_of
+from shoal.docker.compose.replicas import replicas_of
 from shoal.docker.deployment.commands import NO_RESULT
 from shoal.engines.python_warning import ScriptWarner
 from shoal.engines.simulator.kernel.runtime import require_jail_support
@@ -36,6 +36,7 @@ from shoal.scenario.schema.declared import all_programs, is_python
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.schema.replicas import expand_replicas_in_step
 from shoal.scenario.schema.roles import roles_of, step_role_problems
 from shoal.scenario.schema.site_members import site_names, steps_for_hosts, takes_sites
 from shoal.scenario.schema.targets import are_simultaneous, has_several_targets, split_by_target

@@ -6,12 +6,13 @@ from typing import Any
 
 from shoal.docker.compose.program.reading import read_model
 from shoal.docker.compose.project import DeployableComposeProject
-from shoal.docker.compose.replicas import expand_replica_names, replicas_of
+from shoal.docker.compose.replicas import replicas_of
 from shoal.docker.deployment.set_up import set_up
 from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
 from shoal.runs.ready_clients.preparation import prepare_stores
+from shoal.scenario.schema.replicas import expand_replica_names
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits

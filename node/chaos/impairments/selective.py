@@ -158,5 +158,5 @@ def _format_rate(rate: float) -> str:
 
 
 def _check_rate(what: str, rate: float) -> None:
-    if not 0 < rate <= 1:
-        raise InvalidParameter(f"the rate of {what} is above 0 and at most 1, not {rate:g}")
+    if not 0 <= rate <= 1:
+        raise InvalidParameter(f"the rate of {what} is 0 to 1 (100%), not {rate:g}")

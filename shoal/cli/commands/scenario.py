@@ -12,10 +12,12 @@ from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.docker.compose.program.reading import InvalidComposeProject, read_model
 lazy from shoal.docker.compose.scenario_project import ComposeReader, read_project_with_default_variables
 lazy from shoal.docker.compose.servers import ready_client_suggestions
+lazy from shoal.judge.values import counted
 lazy from shoal.runs.checks.invariants.catalogue import KINDS
 lazy from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
 lazy from shoal.scenario.files.load_errors import FAULT_KEYS, list_step_syntaxes
 lazy from shoal.scenario.files.node_settings import setting_notices
+lazy from shoal.scenario.files.vary import Grid, Point, read_grid
 lazy from shoal.scenario.schema.json_schema import schema as described
 lazy from shoal.scenario.schema.model import Scenario
 lazy from shoal.testbed.interface import Unsupported
@@ -44,15 +46,24 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
     checked: list[dict[str, Any]] = []
     for file in files:
         try:
-            scenario, suggestions = _load_for_check(file)
+            grid = _read_grid_for_check(file)
+            (scenario, suggestions), *others = (
+                _load_for_check(file, point) for point in grid.points_to_check()
+            )
         except ScenarioError as error:
             print_error(str(error))
             checked.append({"file": str(file), "error": str(error), "settings": []})
             continue
-        notices = setting_notices(scenario.settings)
+        each = [scenario, *(other for other, _ in others)]
+        notices = dict.fromkeys(notice for one in each for notice in setting_notices(one.settings))
         checked.append({"file": str(file), "error": "", "settings": [asdict(notice) for notice in notices]})
         if not as_json:
-            click.echo(f"{file}: {scenario.title} ({scenario.nodes} hosts, {len(scenario.timeline)} steps)")
+            size = f"{scenario.nodes} hosts, {len(scenario.timeline)} steps"
+            if grid.values:
+                size = f"a sweep of {counted(grid.size, 'point')}"
+                if len(each) < grid.size:
+                    size += ", checked with each value once"
+            click.echo(f"{file}: {scenario.title} ({size})")
             for notice in (*notices, *suggestions):
                 click.echo(f"{file}: {notice}")
     if as_json:
@@ -60,20 +71,29 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
     return 2 if any(entry["error"] for entry in checked) else 0
 
 
-def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
+def _read_grid_for_check(file: Path) -> Grid:
+    try:
+        return read_grid(file, read_model)
+    except Unsupported:  # the check of the points says what is wrong with the project
+        return read_grid(file)
+
+
+def _load_for_check(file: Path, point: Point) -> tuple[Scenario, list[str]]:
     """Validate a scenario, with its Compose project if possible. Raises ScenarioError.
 
     Return the scenario, and the suggestions of ready clients.
     """
     try:
-        scenario, positions = read_file(file, quiet=True, allow_local=True, read_model=read_model)
+        scenario, positions = read_file(
+            file, quiet=True, allow_local=True, read_model=read_model, point=point
+        )
         scenario = resolve_references(scenario, positions, file, projects=ComposeReader(read_model))
         project = read_project_with_default_variables(scenario, read_model) if scenario.compose else None
     except InvalidComposeProject as error:
         raise ScenarioError(f"{file}: {error}") from None
     except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
         click.echo(f"{file}: its project is not checked: {error}", err=True)
-        scenario, positions = read_file(file, quiet=True, allow_local=True)
+        scenario, positions = read_file(file, quiet=True, allow_local=True, point=point)
         scenario, project = resolve_references(scenario, positions, file), None
     return scenario, list(ready_client_suggestions(scenario, project))
 

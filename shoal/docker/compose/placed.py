@@ -21,7 +21,6 @@ from shoal.docker.compose.names import (
     short_replica_name,
 )
 from shoal.docker.compose.networks import networks_in_creation_order, networks_of
-from shoal.docker.compose.replicas import ALL, Replicas
 from shoal.docker.compose.ties import same_host_dependencies
 from shoal.docker.compose.volumes import named_volumes
 from shoal.docker.deployment.commands import TrackedContainer
@@ -29,6 +28,7 @@ from shoal.docker.deployment.container_body import FOREVER
 from shoal.node.model.network import PREDEFINED_NAMES
 from shoal.scenario.schema.containers import Folders, ScenarioContainer
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.replicas import ALL, Replicas
 from shoal.scenario.schema.step_keys import name_of
 from shoal.scenario.validation import data_folders
 

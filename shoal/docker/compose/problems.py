@@ -18,13 +18,13 @@ from shoal.docker.compose.networks import (
     subnets_overlap,
 )
 from shoal.docker.compose.placed import ComposeProjectOnHosts, as_host_tuple, replica_names
-from shoal.docker.compose.replicas import expand_replica_patterns, expand_replicas_in_step
 from shoal.docker.compose.ties import same_host_dependencies
 from shoal.node.errors import NodeError
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.networks.validate_network import validate_network
 from shoal.scenario.schema.containers import ScenarioNetwork
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.replicas import expand_replica_patterns, expand_replicas_in_step
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.problems import Problem, problems
 

@@ -1,20 +1,13 @@
-"""Lets `web-*` name all replicas of the Compose service web. `web` alone is its first container."""
+"""Finds the replicas of Compose services, and those that a step spares. `web` alone is the first replica."""
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
-
-from msgspec import Struct
-from msgspec.structs import replace
 
 from shoal.docker.deployment.commands import TrackedContainer
 from shoal.scenario.schema import model
+from shoal.scenario.schema.replicas import ALL, Replicas
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.step_keys import container_of
-
-ALL = "-*"
-type Replicas = Mapping[str, Sequence[str]]
-"""The containers that each name such as `web-*` stands for."""
 
 
 def replicas_of(containers: Mapping[str, TrackedContainer]) -> Replicas:
@@ -24,47 +17,6 @@ def replicas_of(containers: Mapping[str, TrackedContainer]) -> Replicas:
         if placed.service:
             replicas.setdefault(placed.service + ALL, []).append(name)
     return replicas
-
-
-def expand_replica_names(names: Sequence[str], replicas: Replicas) -> tuple[str, ...]:
-    """Expand each wildcard such as `web-*` in ``names`` into the container names of that service."""
-    if replicas.keys().isdisjoint(names):
-        return tuple(names)
-    return tuple(dict.fromkeys(replica for name in names for replica in replicas.get(name, (name,))))
-
-
-def expand_container_lists[Part: Struct](part: Part, replicas: Replicas) -> Part:
-    """Return a part of a scenario with each `web-*` in its container lists expanded to the replicas."""
-    changes: dict[str, Any] = {}
-    for field in ("containers", "to", "source", "addresses", "spared", "coordinators", "replaced"):
-        if isinstance(names := getattr(part, field, None), tuple):
-            changes[field] = expand_replica_names(names, replicas)
-    return replace(part, **changes)
-
-
-def expand_replicas_in_step(step: model.AnyStep, replicas: Replicas) -> list[model.AnyStep]:
-    """Expand each `web-*` in a step. A step that takes a single container becomes one step per replica."""
-    step, name = expand_container_lists(step, replicas), container_of(step)
-    if name not in replicas:
-        return [step]
-    if isinstance(step, model.LifecycleStep) and not step.containers:
-        return [replace(step, container="", containers=tuple(replicas[name]))]
-    return [replace(step, container=replica) for replica in replicas[name]]
-
-
-def expand_replica_patterns(scenario: model.Scenario, replicas: Replicas) -> model.Scenario:
-    """Return the scenario with each pattern such as `web-*` expanded to the names of the replicas."""
-    return replace(
-        scenario,
-        timeline=tuple(
-            step for written in scenario.timeline for step in expand_replicas_in_step(written, replicas)
-        ),
-        chaos=tuple(expand_container_lists(chaos, replicas) for chaos in scenario.chaos),
-        setup=tuple(expand_container_lists(setup, replicas) for setup in scenario.setup),
-        traffic=tuple(expand_container_lists(traffic, replicas) for traffic in scenario.traffic),
-        judge=tuple(expand_container_lists(rule, replicas) for rule in scenario.judge),
-        watch={name: expand_container_lists(watch, replicas) for name, watch in scenario.watch.items()},
-    )
 
 
 def describe_unaffected_replicas(names: Sequence[str], replicas: Replicas) -> str:

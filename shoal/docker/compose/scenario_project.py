@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from shoal.docker.compose.placed import replica_names
 from shoal.docker.compose.project import DeployableComposeProject
 from shoal.docker.compose.replacement import with_replaced_containers
-from shoal.docker.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.project_reader import ReadModel
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.replicas import expand_replica_patterns
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.validation.limits import Problem
 

@@ -80,10 +80,10 @@ class LiveDiskFaultInjector:
         disks, now = self._hosts[node].disks, time.monotonic()
         self._remove_faults([injected for injected in self._faults if injected.over_at < now])
         try:
-            number = disks.inject_fault(volumes, float(step.lasts), float(step.delay), step.injected_errno)
+            number = disks.inject_fault(volumes, float(step.lasts), step.delay_s, step.injected_errno)
         except OSError as error:
             raise Unsupported(f"the fault cannot be written for {node}: {error}") from None
-        fault = _InjectedFault(disks, number, time.monotonic() + step.lasts + step.delay)
+        fault = _InjectedFault(disks, number, time.monotonic() + step.lasts + step.delay_s)
         self._faults[fault] = step.id
         await asyncio.sleep(fault_files.NOTICE_S)
         return fault.affected_call_count

@@ -194,7 +194,7 @@ class SimulatedTestbed(WorldListener):
 
     async def inject_disk_fault(self, node: str, step: DiskStep) -> Callable[[], int]:
         disk = self._world.hosts[node].disk
-        fault = DiskFault(step.container, step.delay, step.injected_errno, id=step.id)
+        fault = DiskFault(step.container, step.delay_s, step.injected_errno, id=step.id)
         disk.faults[fault] = None
         self._world.loop.call_later(step.lasts, disk.faults.pop, fault, None)
         return lambda: fault.hits

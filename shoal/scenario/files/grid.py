@@ -18,6 +18,7 @@ from shoal.scenario.validation.limits import Problem
 
 KEY = "vary"
 NAMES_MAX = 20
+CHECKED_POINTS_MAX = 100
 _PLACEHOLDER = re.compile(r"\$\{(\w+)\}")
 _NUMBER = re.compile(r"[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d{1,2})?", re.ASCII)
 
@@ -40,6 +41,16 @@ class Grid:
         """Yield each combination of values. The last name changes fastest."""
         for chosen in itertools.product(*self.values.values()):
             yield dict(zip(self.values, chosen, strict=True))
+
+    def points_to_check(self) -> Iterator[Point]:
+        """Yield all points of a small grid, and of a large one a point for each value."""
+        if self.size <= CHECKED_POINTS_MAX:
+            yield from self.points()
+            return
+        first = next(self.points())
+        yield first
+        for name, values in self.values.items():
+            yield from ({**first, name: value} for value in values[1:])
 
     def narrowed(self, chosen: Mapping[str, Sequence[str]]) -> Grid:
         """Return the grid with other values for some of its names. Raises ValueError."""

@@ -33,13 +33,15 @@ from shoal.scenario.files.located_yaml import (
     raise_first_problem,
 )
 from shoal.scenario.files.located_yaml import ScenarioError as ScenarioError
+from shoal.scenario.files.members import replica_problems, with_listed_replicas, with_spread_replicas
 from shoal.scenario.files.node_settings import announce_settings, local_settings
 from shoal.scenario.files.paths import map_compose_file_paths, with_absolute_folders
 from shoal.scenario.files.project_reader import ProjectReader, ReadModel
 from shoal.scenario.files.secret_references import with_secret_values
 from shoal.scenario.files.sites import complete_sites, original_step_numbers, read_table_in
 from shoal.scenario.files.typed_texts import with_typed_texts
-from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.model import NODES_MAX, Scenario
+from shoal.scenario.schema.replicas import expand_replica_patterns, expand_replicas_in_step
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.schema.values import Seconds
@@ -207,6 +209,8 @@ def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str, folde
     """Convert parsed YAML into a validated Scenario, whose table lies in ``folder``. Raises ScenarioError."""
     if isinstance(value, dict):  # as in Compose files, these keys only hold anchors
         value = {key: item for key, item in value.items() if not key.startswith("x-")}
+    raise_first_problem(replica_problems(value), name, positions)
+    value, replicas = with_listed_replicas(value, positions)
     read = _with_default_step_ids(convert_and_validate(value, positions, name, Scenario, lambda _: ()))
     try:
         scenario = complete_sites(read, partial(read_table_in, folder), has_nodes="nodes" in value)
@@ -214,6 +218,12 @@ def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str, folde
         raise error_at(name, position_of_key(positions, error.key), str(error)) from None
     if len(scenario.timeline) != len(read.timeline):
         _renumber_steps(positions, original_step_numbers(read, scenario))
+    if 1 <= scenario.nodes <= NODES_MAX:  # otherwise, that is the first problem
+        scenario = with_spread_replicas(scenario, replicas)
+    if replicas:
+        counts = [len(expand_replicas_in_step(step, replicas)) for step in scenario.timeline]
+        _renumber_steps(positions, [number for number, count in enumerate(counts) for _ in range(count)])
+        scenario = expand_replica_patterns(scenario, replicas)
     raise_first_problem(problems(scenario), name, positions)
     return scenario
 

@@ -10,7 +10,7 @@ from shoal.scenario.files.yaml12 import Yaml12Loader, parse_scalar_node
 from shoal.scenario.schema.values import PARSER
 
 _TEXT_TYPES = (inspect.StrType, inspect.CustomType, inspect.EnumType)
-_SCALAR_TYPES = (inspect.IntType, inspect.FloatType, inspect.BoolType)
+_SCALAR_TYPES = (inspect.IntType, inspect.FloatType, inspect.BoolType, inspect.AnyType)
 
 
 class UntypedText(str):

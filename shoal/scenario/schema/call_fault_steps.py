@@ -135,5 +135,9 @@ class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.delay == 0
+
     def to_impairment(self) -> DelayedCall:
         return DelayedCall(*self._selection(), delay_s=self.delay)

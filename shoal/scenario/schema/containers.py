@@ -84,7 +84,7 @@ class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
     """A container, as `docker run -d` starts it."""
 
     on: str
-    """The container's host."""
+    """The container's host, which only `replicas` can leave out."""
     address: str = ""
     """Its address in its first network (`--ip`, `--ip6`)."""
     address6: str = ""

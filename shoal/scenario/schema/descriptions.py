@@ -49,7 +49,7 @@ def describe_step(step: Step) -> str:
         case model.RestartStep():
             return f"{step.target_name} is restarted{' without its files' if step.loses_files else ''}"
         case model.DiskStep():
-            slow = f"{span(step.delay)} slower" if step.delay else ""
+            slow = f"{span(step.delay)} slower" if step.delay is not None else ""
             broken = "full" if step.full else ""
             if step.failing:
                 broken = "failing"

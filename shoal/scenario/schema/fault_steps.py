@@ -90,6 +90,10 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.rate == 0
+
     def to_impairment(self) -> Loss:
         return Loss(self.rate, self.burst)
 
@@ -111,6 +115,10 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.delay == 0
+
     def to_impairment(self) -> Delay:
         return Delay(self.delay, self.jitter)
 
@@ -131,6 +139,10 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.rate == 0
+
     def to_impairment(self) -> Reorder:
         return Reorder(self.rate, self.hold)
 
@@ -149,6 +161,10 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.rate == 0
+
     def to_impairment(self) -> Duplicate:
         return Duplicate(self.rate)
 
@@ -166,6 +182,10 @@ class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
         shoal chaos corrupt 1% --on node-1 --plane data
         """,
     )
+
+    @property
+    def is_baseline(self) -> bool:
+        return self.rate == 0
 
     def to_impairment(self) -> Corrupt:
         return Corrupt(self.rate)
@@ -230,6 +250,10 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
         """,
     )
 
+    @property
+    def is_baseline(self) -> bool:
+        return self.delay == 0
+
     def to_impairment(self) -> Delay:
         return Delay(self.delay)
 
@@ -287,6 +311,10 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
         shoal chaos store slow 500ms --on node-2
         """,
     )
+
+    @property
+    def is_baseline(self) -> bool:
+        return self.delay == 0
 
     def to_impairment(self) -> Delay:
         return Delay(self.delay)

@@ -32,9 +32,27 @@ def schema() -> dict[str, Any]:
         "default": FIRST,
         "description": "The version of this format. Shoal refuses a file of a newer one.",
     }
+    _add_keys_of_files(whole["$defs"])
     whole["$defs"]["Scenario"]["patternProperties"] = {"^x-": {}}
     whole["$defs"]["Scenario"]["required"].remove("title")  # a file is named after itself
     return whole
+
+
+def _add_keys_of_files(definitions: dict[str, Any]) -> None:
+    """Add the keys that are resolved as a file is read, so that a Scenario does not have them."""
+    definitions["Scenario"]["properties"]["vary"] = {
+        "type": "object",
+        "additionalProperties": {"type": "array", "items": {}},
+        "description": "Names with their values, for a sweep over all combinations. `${name}` stands for the "
+        "value, anywhere in this file and in its Compose project.",
+    }
+    container = definitions["ScenarioContainer"]
+    container["properties"]["replicas"] = {
+        "type": "integer",
+        "description": "In `containers`, makes that many containers: `web-1`, `web-2` and so on. "
+        "`web-*` names them all. Without `on`, they are spread over the hosts.",
+    }
+    container["required"].remove("on")
 
 
 def _flatten_unions(part: object) -> None:

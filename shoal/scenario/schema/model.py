@@ -118,12 +118,21 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     """The target: either a host or a container."""
     lasts: Seconds = msgspec.field(name="for")
     """The fault's duration."""
-    delay: Seconds = seconds(0.0)
+    delay: Seconds | None = None
     """The delay of each fsync."""
     full: bool = False
     """Writes that need a new block fail with "No space left on device"."""
     failing: bool = False
     """Each write and fsync fails with "Input/output error"."""
+
+    @property
+    def is_baseline(self) -> bool:
+        return self.delay == 0 and not self.injected_errno
+
+    @property
+    def delay_s(self) -> float:
+        """The delay of each fsync in seconds, or 0."""
+        return float(self.delay or 0.0)
 
     @property
     def injected_errno(self) -> int:
@@ -317,7 +326,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     helper container named `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
     """The host of each Compose service or replica; by default node-1. Replicas are spread round-robin over a
-    list."""
+    list, or with `node-*` over all hosts."""
     idle: tuple[str, ...] = ()
     """Compose services that start without their program, even if they have a profile, so that `exec` can run
     tests there."""

@@ -19,6 +19,11 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
     """A name for `heal`; by default `step-0`, `step-1` and so on. `shoal chaos list` omits names that begin
     with "hidden"."""
 
+    @property
+    def is_baseline(self) -> bool:
+        """Whether this is a fault with the amount 0. It changes nothing, and is a curve's first point."""
+        return False
+
 
 def with_default_id(step: Step, number: int) -> Step:
     """Return the step with an id. The default id is `step-N`, where N is its position in the file."""

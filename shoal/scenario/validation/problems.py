@@ -171,7 +171,7 @@ class _UndefinedNameChecker:
                 yield from self._check_name((*key, "from"), step.source, self._containers, "container")
         if isinstance(step, FaultStep):
             yield from self._check_fault(key, step)
-        if isinstance(step, model.DiskStep) and not (step.delay > 0 or step.injected_errno):
+        if isinstance(step, model.DiskStep) and step.delay is None and not step.injected_errno:
             yield key, "it does nothing: add delay or full, or failing"
         if isinstance(step, model.DiskStep) and step.full and step.failing:
             yield key, "a call has one error: say either full or failing"

@@ -152,12 +152,12 @@ def test_the_same_seed_judges_the_same() -> None:
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: Loss(0.0),
+        lambda: Loss(-0.1),
         lambda: Loss(1.5),
         lambda: Loss(float("nan")),
         lambda: Loss(1.0, burst=3.0),
         lambda: Loss(0.1, burst=0.5),
-        lambda: Delay(0.0),
+        lambda: Delay(-0.1),
         lambda: Delay(61.0),
         lambda: Delay(0.1, 0.2),
         lambda: Reorder(0.5, 0.0),

@@ -51,6 +51,8 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
     step = fault.step
     ended = math.inf if fault.ended is None else fault.ended
     disturbance = Disturbance(what=fault.what, began=fault.began, ended=ended, targets=frozenset())
+    if step.is_baseline:
+        return disturbance
     match step:
         case StoreMemberLostStep():
             return disturbance
