@@ -202,7 +202,7 @@ def _key_rows(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[tupl
 def _format_default(node: Schema) -> str:
     """Return the default, or nothing if the head of the page implies it."""
     value = node.get("default")
-    if value is None and {"type": "boolean"} in node.get("anyOf", ()):
+    if value is None and any("boolean" in option.get("type", ()) for option in node.get("anyOf", ())):
         return "unset"
     if value is None or value is False or value == "" or isinstance(value, list | dict):
         return ""
@@ -231,6 +231,8 @@ def _alternatives(node: Schema, known: Schema) -> list[str]:
 def _format_single_type(node: Schema, known: Schema) -> str:
     if "type" not in node:
         return "any value"
+    if isinstance(node["type"], list):  # the second type is for texts such as `${name}`
+        return TYPES[node["type"][0]]
     if "prefixItems" in node:
         return f"\\[{', '.join(_format_type(child, known) for child in node['prefixItems'])}\\]"
     if node["type"] not in ("array", "object"):

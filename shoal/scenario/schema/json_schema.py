@@ -16,6 +16,8 @@ from shoal.scenario.schema.step import ChaosCliParameter
 from shoal.scenario.schema.values import Seconds, Struct
 from shoal.system.versions.stored_formats import FIRST, MARK, USER_FILE
 
+_VARIED = r"\$\{\w+\}"
+
 
 def schema() -> dict[str, Any]:
     """Return the JSON schema of scenario files, for editors and for docs/reference.py."""
@@ -33,6 +35,7 @@ def schema() -> dict[str, Any]:
         "description": "The version of this format. Shoal refuses a file of a newer one.",
     }
     _add_keys_of_files(whole["$defs"])
+    _allow_texts(whole["$defs"])
     whole["$defs"]["Scenario"]["patternProperties"] = {"^x-": {}}
     whole["$defs"]["Scenario"]["required"].remove("title")  # a file is named after itself
     return whole
@@ -53,6 +56,20 @@ def _add_keys_of_files(definitions: dict[str, Any]) -> None:
         "`web-*` names them all. Without `on`, they are spread over the hosts.",
     }
     container["required"].remove("on")
+
+
+def _allow_texts(part: object) -> None:
+    """Let a varied name stand for each number, boolean and time, and let a quantity have its unit."""
+    if isinstance(part, list):
+        for item in part:
+            _allow_texts(item)
+    elif isinstance(part, dict):
+        _allow_texts(list(part.values()))
+        if part.get("type") in ("number", "integer", "boolean"):
+            part["type"] = [part["type"], "string"]
+            part["pattern"] = f"{_VARIED}|^[0-9]" if "examples" in part else _VARIED
+        elif part.get("type") == "string" and "pattern" in part:
+            part["pattern"] += f"|{_VARIED}"
 
 
 def _flatten_unions(part: object) -> None:

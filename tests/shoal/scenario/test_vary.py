@@ -125,7 +125,7 @@ def test_units_mean_the_same_in_files_and_scripts():
         swarm.create_network("app")
         swarm.run("web", on="node-1", network="app")
         probe = swarm.run("probe", on="node-2", network="app")
-        swarm.fault("loss", rate="100%", planes=["data"], seconds=5)
+        swarm.do("loss", rate="100%", planes=["data"], seconds=5)
         assert not probe.ping("web")
 
 
