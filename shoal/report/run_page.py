@@ -44,7 +44,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "again": again,
             "summary": [*summary(scenario, result)],
             "result": replace(
-                shorter, samples=Samples(), traffic=(), answers=(), messages=(), printed=()
+                shorter, samples=Samples(), entries=(), answers=(), messages=(), printed=()
             ).as_json(),
             "check_counts": describe_counts(result.checks),
             "messages": [*sequence_diagram.diagram_lines(result)],

@@ -11,13 +11,13 @@ from shoal.node.chaos.durations import span
 from shoal.report import sequence_diagram
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
-from shoal.report.traffic_table import table_lines
+from shoal.report.traffic_table import FAULTS_SHOWN, describe_outcomes, table_lines
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
 from shoal.scenario.results.outcomes import outcome_summary_lines
-from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, Sample, ServiceResult
+from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, ServiceResult
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
@@ -94,11 +94,7 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     """
     for workload in result.workloads:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
-    for traffic in result.traffic:
-        if samples := [sample for sample in result.samples if sample.traffic == traffic.traffic]:
-            every = span(scenario.traffic[traffic.traffic].every_s)
-            yield f"{traffic.name} every {every}: {summarize_request_outcomes(samples)}"
-            yield from table_lines(traffic)
+    yield from _traffic_lines(scenario, result)
     yield from map(describe_service_outages, result.services)
     yield from _watch_history_lines(result)
     for both in result.rivals[:OUTAGES_SHOWN]:
@@ -119,6 +115,21 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from engine_choice_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
         yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
+
+
+def _traffic_lines(scenario: Scenario, result: Result) -> Iterator[str]:
+    """Yield a table of figures for each entry of `traffic`."""
+    workloads = {workload.traffic for workload in result.workloads}
+    has_random_faults = any(fault.is_drawn for fault in result.faults)
+    for traffic in result.traffic:
+        if traffic.traffic in workloads:
+            yield f"{traffic.name}, as its clients saw it:"
+            # Random faults look for a bug in the history, which their rows would push off the screen.
+            yield from table_lines(traffic, 0 if has_random_faults else FAULTS_SHOWN)
+        else:
+            every = span(scenario.traffic[traffic.traffic].every_s)
+            yield f"{traffic.name} every {every}: {describe_outcomes(traffic)}"
+            yield from table_lines(traffic)
 
 
 def engine_choice_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:
@@ -246,29 +257,6 @@ def _swarm_health_lines(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"Shoal's swarm, checked {result.moments} times: {held}"
 
 
-def summarize_request_outcomes(samples: list[Sample]) -> str:
-    """Summarize the outcomes of repeated requests, as in "98 of 100 succeeded, 2 got HTTP 503".
-
-    If requests failed, the text also gives the longest time without a success.
-    """
-    good, longest = (
-        f"{sum(sample.ok for sample in samples)} of {len(samples)}",
-        longest_time_without_success(samples),
-    )
-    failed = Counter(sample.status for sample in samples if not sample.ok)
-    if not any(failed):
-        text, missing = f"{good} answered", "an answer"
-    else:
-        counts = (
-            f"{n} got HTTP {status}" if status else f"{n} got no answer" for status, n in failed.items()
-        )
-        text, missing = f"{good} succeeded, {', '.join(counts)}", "success"
-    if not longest:
-        return text
-    has_ended = max(samples, key=lambda sample: sample.at).ok
-    return f"{text}; longest time without {missing}: {'' if has_ended else 'at least '}{longest:.1f} s"
-
-
 def describe_service_outages(service: ServiceResult) -> str:
     """Describe where a Compose project's container ran, when it was down, and its final state."""
     times = []
@@ -361,18 +349,3 @@ def _describe_engine_and_seed(result: Result) -> str:
 
 def _format_line(line: Line) -> str:
     return f"  {line.at:z9.3f}s  {line.who:9} {line.what}"
-
-
-def longest_time_without_success(samples: list[Sample]) -> float:
-    """Return the longest time in seconds during which no request succeeded."""
-    longest, since = 0.0, None
-    for sample in sorted(samples, key=lambda sample: sample.at):
-        if sample.ok:
-            if since is not None:
-                longest = max(longest, sample.at - since)
-            since = None
-        elif since is None:
-            since = sample.at
-    if since is not None:
-        longest = max(longest, samples[-1].at - since)
-    return longest

@@ -3,15 +3,20 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from shoal.judge.values import counted
 from shoal.scenario.results.traffic_figures import (
     LATE_S,
+    REAL_TIME,
+    VIRTUAL_TIME_NOTE,
     RequestStatistics,
+    StatisticsAroundFault,
     TrafficResult,
     format_latency,
     format_percentage,
+    format_rate,
 )
 
-HEADS = ("requests", "errors", "p50", "p95", "p99")
+HEADS = ("requests", "errors", "p50", "p95", "p99", "rate")
 FAULTS_SHOWN = 5
 """The maximum number of faults in the table that is printed in the terminal."""
 
@@ -35,16 +40,23 @@ def traffic_table_rows(traffic: TrafficResult, faults_max: int) -> Iterator[Traf
     """
     yield _build_row("", "in all", traffic.total)
     for fault in traffic.faults[:faults_max]:
-        yield _build_row(f"{fault.at:.1f} s: {fault.what}", "before", fault.before)
+        yield _build_row(f"{fault.at:.1f} s: {fault.what}{_describe_recovery(fault)}", "before", fault.before)
         yield _build_row("", "during", fault.during)
         yield _build_row("", "after", fault.after)
 
 
+def _describe_recovery(fault: StatisticsAroundFault) -> str:
+    if fault.recovery_state == "not recovered":
+        return "; the clients were not served again for good"
+    return f"; served again after {format_latency(fault.recovery_s)}" if fault.recovery_s else ""
+
+
 def _build_row(fault: str, phase: str, figures: RequestStatistics | None) -> TrafficRow:
     if figures is None:
-        return TrafficRow(fault, phase, ("0", "-", "-", "-", "-"), has_errors=False)
+        return TrafficRow(fault, phase, ("0", "-", "-", "-", "-", "-"), has_errors=False)
     latencies = map(format_latency, (figures.p50_s, figures.p95_s, figures.p99_s))
-    cells = f"{figures.requests:,}", format_percentage(figures.failed, figures.requests), *latencies
+    rate = "-" if figures.rate_per_s is None else format_rate(figures.rate_per_s)
+    cells = f"{figures.requests:,}", format_percentage(figures.failed, figures.requests), *latencies, rate
     return TrafficRow(fault, phase, cells, has_errors=figures.failed > 0)
 
 
@@ -58,17 +70,45 @@ def describe_missed_rate(traffic: TrafficResult) -> str:
     return missed and f"the rate was not held: of {rate.due:,} requests, {missed}"
 
 
-def table_lines(traffic: TrafficResult) -> Iterator[str]:
+def describe_outcomes(traffic: TrafficResult) -> str:
+    """Summarize the outcomes of requests, as in "98 of 100 succeeded, 2 got HTTP 503".
+
+    If requests failed, the text also gives the longest time without a success.
+    """
+    good = f"{traffic.total.requests - traffic.total.failed} of {traffic.total.requests}"
+    if not any(status for status, _ in traffic.failed_by_status):
+        text, missing = f"{good} answered", "an answer"
+    else:
+        counts = (
+            f"{count} got HTTP {status}" if status else f"{count} got no answer"
+            for status, count in traffic.failed_by_status
+        )
+        text, missing = f"{good} succeeded, {', '.join(counts)}", "success"
+    if not traffic.without_success_s:
+        return text
+    least = "at least " if traffic.ends_with_failure else ""
+    return f"{text}; longest time without {missing}: {least}{traffic.without_success_s:.1f} s"
+
+
+def describe_timing(traffic: TrafficResult) -> str:
+    """Return the warning that figures from virtual time need; otherwise ""."""
+    return "" if traffic.timing == REAL_TIME else VIRTUAL_TIME_NOTE
+
+
+def table_lines(traffic: TrafficResult, faults_max: int = FAULTS_SHOWN) -> Iterator[str]:
     """Yield the lines of a text table of request counts, error rates and latencies around each fault."""
     if missed := describe_missed_rate(traffic):
         yield f"  {missed}"
     yield _format_line("", HEADS)
-    for row in traffic_table_rows(traffic, FAULTS_SHOWN):
+    for row in traffic_table_rows(traffic, faults_max):
         if row.fault:
             yield f"  at {row.fault}"
         yield _format_line(row.phase, row.cells)
-    if more := traffic.faults[FAULTS_SHOWN:]:
-        yield f"  and {len(more):,} more: --json has all faults"
+    if more := traffic.faults[faults_max:]:
+        count = f"and {len(more):,} more" if faults_max else f"around {counted(len(more), 'fault')}"
+        yield f"  {count}: --json and faults.csv have all faults"
+    if timing := describe_timing(traffic):
+        yield f"  {timing}"
 
 
 def _format_line(phase: str, cells: tuple[str, ...]) -> str:

@@ -11,6 +11,7 @@ from shoal.node.model.times import parse_duration
 from shoal.scenario.files.load_errors import suggest_alternative
 from shoal.scenario.files.typed_texts import UntypedText, with_typed_texts
 from shoal.scenario.files.write import to_flow_yaml
+from shoal.scenario.results.columns import is_column
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.values import parse_bandwidth
 from shoal.scenario.schema.variables import is_permitted_variable
@@ -107,6 +108,8 @@ def grid_problems(parsed: Any) -> Iterator[Problem]:
     for name, values in written.items():
         if not is_permitted_variable(name):
             reason = "a varied name has only letters, digits and _, and is no variable of Compose itself"
+        elif is_column(name):
+            reason = f"the CSV files have a column {name} of their own: choose another name"
         elif not isinstance(values, list):
             reason = f"write the values of {name} as a list, as in [1, 2, 5]"
         elif isinstance(variables, dict) and name in variables:

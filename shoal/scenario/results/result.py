@@ -1,6 +1,7 @@
 """Defines the result of a scenario, for reports and JSON. Times are seconds since the timeline began."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from functools import cached_property
 from typing import Any, NamedTuple
 
 import msgspec
@@ -17,8 +18,9 @@ from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, merge
 from shoal.scenario.results.samples import Sample as Sample
 from shoal.scenario.results.samples import Samples
 from shoal.scenario.results.survey import Survey
-from shoal.scenario.results.traffic_figures import TrafficResult
+from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, TrafficEntry, TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
+lazy from shoal.scenario.results.measurement import Source, measure, sources_of
 
 SET_UP = "set-up"
 """The subject of a finding about the set-up phase, before the timeline."""
@@ -172,7 +174,7 @@ class Detour(msgspec.Struct, frozen=True, kw_only=True):
     is_installed: bool = False
 
 
-class Result(msgspec.Struct, frozen=True, kw_only=True):
+class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     """The result of one run."""
 
     title: str
@@ -183,8 +185,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     lasted_s: float = 0.0
     steps: tuple[StepResult, ...] = ()
     samples: Samples = msgspec.field(default_factory=Samples)
-    traffic: tuple[TrafficResult, ...] = ()
-    """The error rate and the latency of ``samples``, before, during and after each fault."""
+    entries: tuple[TrafficEntry, ...] = ()
+    """The entries of `traffic`. ``traffic`` has their figures."""
     workloads: tuple[WorkloadResult, ...] = ()
     """The results of the workloads in `traffic`, followed by those of the histories in `judge`."""
     figures: dict[str, float] = {}
@@ -247,6 +249,24 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the system did not start, so that no fault was played. ``printed`` then has the logs."""
     survey: Survey | None = None
     """The stores that a run has found, if that was its only purpose."""
+
+    @property
+    def timing(self) -> str:
+        """Whether the times are real or virtual, and what that means for them."""
+        return REAL_TIME if self.world == "live" else VIRTUAL_TIME
+
+    def sources(self) -> Iterator[Source]:
+        """Yield the requests of each entry of `traffic` that has sent any."""
+        if self.entries:
+            yield from sources_of(self.entries, self.samples, self.workloads)
+
+    @cached_property
+    def traffic(self) -> tuple[TrafficResult, ...]:
+        """The figures of each entry of `traffic` that has sent requests, with the workloads.
+
+        They are computed when they are first read, so never inside the guest kernel, nor for a mere seed.
+        """
+        return tuple(measure(source, self.faults, self.timing) for source in self.sources())
 
     def with_outcomes(self, outcomes: Iterable[CheckOutcome]) -> Result:
         """Return the result with these outcomes in place of its own, and with the verdict that follows."""
@@ -312,7 +332,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
             self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=(), samples=Samples()
         )
         plain = msgspec.to_builtins(bare)
-        del plain["verdict"], plain["run_log"]
+        del plain["verdict"], plain["run_log"], plain["entries"]
         evidence = ("packets", "exchanges", "printed")
         has_room = len(self.samples) <= JSON_SAMPLES_MAX
         return {
@@ -320,6 +340,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
             **plain,
             "samples": msgspec.to_builtins([*self.samples]) if has_room else [],
             "samples_left_out": 0 if has_room else len(self.samples),
+            "timing": self.timing,
+            "traffic": msgspec.to_builtins(self.traffic),
             "checks": [outcome.as_json() for outcome in self.checks],
             "headline": self.headline,
             "workloads": [workload.as_json() for workload in self.workloads],

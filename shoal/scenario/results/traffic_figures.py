@@ -1,14 +1,16 @@
-"""Computes the error rate and the latency percentiles of traffic, before, during and after each fault."""
+"""Defines the figures of traffic, and formats them. measurement.py computes them."""
 
-import math
-from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from fractions import Fraction
+from typing import Literal
 
 import msgspec
 
-from shoal.scenario.results.fault_effects import FaultEffect
-from shoal.scenario.results.samples import Sample
+REAL_TIME, VIRTUAL_TIME = "real", "virtual: computing is not counted"
+"""How a run was timed, as JSON and CSV say it."""
+VIRTUAL_TIME_NOTE = "on virtual time: computing is not counted"
+
+type RecoveryState = Literal["recovered", "undisturbed", "not recovered", "no requests", "no fault"]
 
 LATE_S = 0.1
 """A request is late if it begins more than this after its time, and after the next one was due."""
@@ -21,6 +23,8 @@ class RequestStatistics(msgspec.Struct, frozen=True, kw_only=True):
     failed: int
     error_rate: float
     """From 0 to 1."""
+    rate_per_s: float | None = None
+    """The successful answers that arrived in the period, per second; None if it has no length."""
     p50_s: float
     p95_s: float
     p99_s: float
@@ -41,6 +45,9 @@ class StatisticsAroundFault(msgspec.Struct, frozen=True, kw_only=True):
     """The requests that were in flight at any moment of the fault."""
     after: RequestStatistics | None
     """The requests between this fault and the next fault that overlapped no fault."""
+    recovery_s: float | None
+    """From the fault's start until the clients were served again for good; None if that was not seen."""
+    recovery_state: RecoveryState
 
 
 class RequestRate(msgspec.Struct, kw_only=True):
@@ -52,104 +59,46 @@ class RequestRate(msgspec.Struct, kw_only=True):
     late: int = 0
 
 
+class TrafficEntry(msgspec.Struct, frozen=True, kw_only=True):
+    """What the figures need to know about an entry of `traffic`, beside its requests."""
+
+    name: str
+    rate: RequestRate = msgspec.field(default_factory=RequestRate)
+
+
 class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):
-    """The error rate and latencies of one `traffic` entry, in total and around each fault."""
+    """The figures of one `traffic` entry, in total and around each fault."""
 
     traffic: int
     """Its position in `traffic`, from 0."""
     name: str
+    timing: str
     total: RequestStatistics
+    recovery_s: float | None
+    """The longest of all faults; None if there was none, or if the clients did not recover from one."""
+    recovery_state: RecoveryState
     faults: tuple[StatisticsAroundFault, ...]
-    rate: RequestRate = msgspec.field(default_factory=RequestRate)
+    rate: RequestRate
+    failed_by_status: tuple[tuple[int, int], ...]
+    """Each HTTP status of failed requests with their number. The status is 0 if there was none."""
+    without_success_s: float
+    """The longest time in which every request that was sent failed."""
+    ends_with_failure: bool
+
+
+def rank_of(percent: Fraction | int, count: int) -> int:
+    """Return the position of a percentile among sorted values, by nearest rank (no interpolation)."""
+    return max(0, -(-percent * count // 100) - 1)
 
 
 def percentile(ordered: Sequence[float], percent: Fraction | int) -> float:
-    """Return a percentile of the sorted values, using the nearest-rank method (no interpolation)."""
-    return ordered[max(0, math.ceil(Fraction(percent) * len(ordered) / 100) - 1)]
+    """Return a percentile of the sorted values."""
+    return ordered[rank_of(percent, len(ordered))]
 
 
-def compute_request_statistics(samples: Sequence[Sample]) -> RequestStatistics | None:
-    """Return the error rate and latency percentiles of these requests; None if there are no requests."""
-    if not samples:
-        return None
-    times, failed = sorted(sample.took_s for sample in samples), sum(not sample.ok for sample in samples)
-    return RequestStatistics(
-        requests=len(samples),
-        failed=failed,
-        error_rate=failed / len(samples),
-        p50_s=percentile(times, 50),
-        p95_s=percentile(times, 95),
-        p99_s=percentile(times, 99),
-    )
-
-
-def traffic_results(
-    names: Sequence[str],
-    samples: Sequence[Sample],
-    faults: Sequence[FaultEffect],
-    rates: Mapping[int, RequestRate],
-) -> tuple[TrafficResult, ...]:
-    """Return the error rate and latencies of each `traffic` entry that has sent requests.
-
-    ``names`` has the name of every entry, in the order of the scenario.
-    """
-    done = [fault for fault in faults if fault.ended_by != "refusal"]
-    results = []
-    for number, name in enumerate(names):
-        own = sorted((sample for sample in samples if sample.traffic == number), key=_request_start_time)
-        if total := compute_request_statistics(own):
-            around, rate = _statistics_around_faults(own, done), rates.get(number, RequestRate())
-            results.append(TrafficResult(traffic=number, name=name, total=total, faults=around, rate=rate))
-    return tuple(results)
-
-
-def _statistics_around_faults(
-    samples: Sequence[Sample], faults: Sequence[FaultEffect]
-) -> tuple[StatisticsAroundFault, ...]:
-    longest_s = max(sample.took_s for sample in samples)
-    ends = [math.inf if fault.ended is None else fault.ended for fault in faults]
-    during, disturbed = [], set[Sample]()
-    for fault, end in zip(faults, ends, strict=True):
-        met = [
-            sample
-            for sample in _samples_sent_between(samples, fault.at - longest_s, end)
-            if sample.ended >= fault.at
-        ]
-        during.append(compute_request_statistics(met))
-        disturbed.update(met)
-    calm = [sample for sample in samples if sample not in disturbed]
-    all_ends, all_starts = sorted([-math.inf, *ends]), sorted([*(fault.at for fault in faults), math.inf])
-    results = []
-    for fault, end, figures in zip(faults, ends, during, strict=True):
-        previous_end = all_ends[bisect_left(all_ends, fault.at) - 1]
-        next_start = all_starts[bisect_left(all_starts, math.nextafter(end, math.inf))]
-        before, after = (
-            _samples_sent_between(calm, previous_end, fault.at),
-            _samples_sent_between(calm, end, next_start),
-        )
-        results.append(
-            StatisticsAroundFault(
-                step=fault.step,
-                what=fault.what,
-                at=fault.at,
-                before=compute_request_statistics(before),
-                during=figures,
-                after=compute_request_statistics(after),
-            )
-        )
-    return tuple(results)
-
-
-def _samples_sent_between(samples: Sequence[Sample], since: float, until: float) -> Sequence[Sample]:
-    return samples[
-        bisect_left(samples, since, key=_request_start_time) : bisect_left(
-            samples, until, key=_request_start_time
-        )
-    ]
-
-
-def _request_start_time(sample: Sample) -> float:
-    return sample.at
+def format_rate(per_s: float) -> str:
+    """Format a rate with at least three digits: "0.5/s", "99.8/s", "10,012/s"."""
+    return f"{per_s:.3g}/s" if per_s < 999.5 else f"{per_s:,.0f}/s"
 
 
 def format_latency(seconds: float) -> str:

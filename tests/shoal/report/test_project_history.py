@@ -2,8 +2,10 @@
 
 from shoal.docker.api.containers import ListedContainer
 from shoal.docker.compose.outages import NO_HOST, parse_container_state, with_updated_state_and_outages
-from shoal.report.summary import describe_service_outages, summarize_request_outcomes
+from shoal.report.summary import describe_service_outages
+from shoal.report.traffic_table import describe_outcomes
 from shoal.scenario.results.result import Sample, ServiceResult
+from tests.support.measured import result_of
 
 
 def after(*states: str) -> ServiceResult:
@@ -32,6 +34,10 @@ def test_an_http_error_is_an_answer() -> None:
     samples = [
         Sample(traffic=0, at=at, took_s=0, ok=ok, status=status) for at, (ok, status) in enumerate(results)
     ]
+
+    def summarize_request_outcomes(some):
+        return describe_outcomes(result_of(some).traffic[0])
+
     assert summarize_request_outcomes(samples) == (
         "1 of 3 succeeded, 1 got HTTP 503, 1 got no answer; longest time without success: 2.0 s"
     )

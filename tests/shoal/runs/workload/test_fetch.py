@@ -17,8 +17,9 @@ from shoal.runs.workload.traffic import FinishedTrafficSamples
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.fault_effects import FaultEffect
-from shoal.scenario.results.traffic_figures import Sample, traffic_results
+from shoal.scenario.results.samples import Sample
 from shoal.scenario.schema.http_request import HttpRequest
+from tests.support.measured import result_of
 
 SWARM = """
 title: Requests
@@ -162,14 +163,14 @@ def test_each_request_counts_in_its_phase():
         FaultEffect(step=at, what="cut", at=at, ended=at + 100, unit="packet", matched=1, hits=1)
         for at in (100, 300)
     ]
-    first, second = traffic_results(["fetch"], samples, faults, {})[0].faults
+    first, second = result_of(samples, faults).traffic[0].faults
     assert first.after == second.before
     for phase, figures in enumerate((first.before, first.during, first.after, second.during, second.after)):
         assert (figures.requests, figures.error_rate) == (100, phase / 100)
         assert [figures.p50_s, figures.p95_s, figures.p99_s] == [
             (100 * phase + n) / 1000 for n in (50, 95, 99)
         ]
-    (caught,) = traffic_results(["fetch"], [replace(samples[0], at=99, took_s=2)], faults[:1], {})[0].faults
+    (caught,) = result_of([replace(samples[0], at=99, took_s=2)], faults[:1]).traffic[0].faults
     assert (caught.before, caught.during.requests, caught.after) == (None, 1, None)
 
 
