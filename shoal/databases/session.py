@@ -42,8 +42,8 @@ class WorkloadOptions(Protocol):
         """One of the record's ``consistencies``, if the workload names one."""
 
     @property
-    def source_containers(self) -> tuple[str, ...]:
-        """The containers that have clients."""
+    def server_count(self) -> int:
+        """How many servers the workload's clients ask."""
 
     @property
     def target(self) -> str:

@@ -199,7 +199,7 @@ def _progress_without_members(
             for part in parts
         )
         first, last = (bisect.bisect(writes, at, key=lambda write: write.began) for at in (began, ended))
-        yield any(write.ended < ended and write.container not in away for write in writes[first:last])
+        yield any(write.ended < ended and write.route not in away for write in writes[first:last])
 
 
 def _kinds_of_faults(faults: Sequence[Fault]) -> tuple[str, ...]:

@@ -112,7 +112,7 @@ class WaitStepExecutor:
     def _has_recorded_write_since(self, since: float, ignored: Collection[str]) -> bool:
         """Return whether a workload has a new write, even if a checkup has kept it from ending the wait."""
         return any(
-            write.began >= since and write.container not in ignored
+            write.began >= since and write.route not in ignored
             for workload in self._traffic.workloads
             for write in confirmed_writes(workload.recording_so_far.operations)
         )

@@ -149,9 +149,13 @@ class ComposeAndTrafficMixin:
         keys of a `traffic` entry in a scenario file:
         ``workload("set", ["db"], add=["redis-cli", "sadd", "s", "{value}"], read=[...])``.
         With ``system="redis"``, a ready client brings the commands; that raises Refused if it is not served.
+        With ``to=[...]``, the clients fail over between these servers. ``rate=200`` holds through an outage,
+        and the limits ``latency`` and ``may_lose`` count in the swarm's verdict.
         Raises ValueError. The swarm's verdict is undecided until ``finish`` is called on the result.
         """
         session = self._session
+        if "to" in options:
+            options["to"] = self._server_names(options["to"])
         self._start_traffic(
             "workload", {**options, "from": self._container_names(containers), "model": model}
         )
@@ -175,6 +179,13 @@ class ComposeAndTrafficMixin:
         self._session.python_warner.look_at(part)
         self._session.note(f"start the {call} {spec.name}")
         self._session.wait_for(run.add_partial_scenario(part, is_scripted=True))
+
+    def _server_names(self, to: str | Container | Iterable[str | Container]) -> str | list[str]:
+        """Return the value of `to`, which can also have aliases and addresses."""
+        if isinstance(to, str | Container):
+            return to.name if isinstance(to, Container) else to
+        names = [server.name if isinstance(server, Container) else server for server in to]
+        return list(expand_replica_names(names, replicas_of(self._session.docker.containers)))
 
     def _container_names(self, containers: Iterable[str | Container]) -> list[str]:
         """Return the names of containers. Raises ValueError if one is unknown."""

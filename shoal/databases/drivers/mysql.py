@@ -85,7 +85,7 @@ class MysqlSession(SqlSession):
                     break
                 if error.args[0] != ER.PARSE_ERROR:
                     raise
-        if len(self.spec.source_containers) > 1 and not self.spec.target:
+        if self.spec.server_count > 1:
             raise RoleHidden(f"{self.login.user} may not run SHOW REPLICA STATUS, so the source is not known")
         return True
 

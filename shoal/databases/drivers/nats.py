@@ -115,7 +115,7 @@ class NatsSession(Session):
             raise AccessDenied(str(error)) from None
 
     def create_store(self, store: str) -> None:
-        servers = 1 if self.spec.target else len(self.spec.source_containers)
+        servers = self.spec.server_count
         if servers == 1 and "cluster" in self._server_info:
             servers = REPLICAS_USUAL
         stream = {

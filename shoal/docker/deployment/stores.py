@@ -1,7 +1,7 @@
 """Describes what the deployment has prepared for the ready clients of a workload."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 
 from msgspec.structs import replace
@@ -31,9 +31,9 @@ class WorkloadStore:
     """The workload, reduced to the keys that the deployment reads."""
     name: str
     logins: Mapping[str, Login]
-    """By the container of the clients."""
+    """By the workload's route."""
     ports: Mapping[str, int] = field(default_factory=dict)
-    """The server's port, by the container of the clients."""
+    """The server's port, by the workload's route."""
     shards: tuple[str, ...] = ()
     """For each shard, a tag that puts a key there; empty if the system spreads the keys itself."""
     members: Mapping[str, Member] = field(default_factory=dict)
@@ -43,10 +43,13 @@ class WorkloadStore:
     refused_write: str = ""
     """What an HTTP store has answered to a write, if it has confirmed none during its preparation."""
 
-    def spec_of_clients(self, container: str) -> ScenarioTraffic:
-        """Return the workload with the port that the clients in a container use."""
-        return replace(self.spec, port=self.ports.get(container, self.spec.port))
+    def spec_of_clients(self, route: str) -> ScenarioTraffic:
+        """Return the workload with the server and the port that the clients on a route use."""
+        spec = self.spec.towards(route) if self.spec.fails_over else self.spec
+        return replace(spec, port=self.ports.get(route, spec.port))
 
-    def is_behind_proxy(self, container: str) -> bool:
-        """Return whether each connection of the clients in a container may reach another member."""
-        return (self.spec.to or container) not in self.members and bool(self.members or self.spec.to)
+    def is_behind_proxy(self, route: str, containers: Collection[str]) -> bool:
+        """Return whether each connection on a route may reach another member."""
+        if self.spec.fails_over:  # an alias or an address in a list is taken for that of one member
+            return route in containers and route not in self.members and bool(self.members)
+        return (self.spec.target or route) not in self.members and bool(self.members or self.spec.to)

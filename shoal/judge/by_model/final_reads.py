@@ -196,19 +196,19 @@ def _describe_writes_on_down_containers(
     The message makes the verdict undecided. Return "" unless every lost write was confirmed by a container
     that is now down.
     """
-    theirs = [write for write in confirmed if _container_of(write) in ending.down]
+    theirs = [write for write in confirmed if _holder_of(write, ending) in ending.down]
     if len(theirs) < lost.number or not {*lost.writes} <= {*theirs}:
         return ""
-    names = sorted({_container_of(write) for write in lost.writes or theirs})
+    names = sorted({_holder_of(write, ending) for write in lost.writes or theirs})
     return (
         f"{' and '.join(names)} {'are' if len(names) > 1 else 'is'} down, and may still have the "
         f"{counted(lost.number, 'confirmed write')} that the others lack: let the run start it again"
     )
 
 
-def _container_of(operation: Operation) -> str:
-    """Return the container in which an operation's client ran: "db" for the client "db" or "db/2"."""
-    if operation.client.startswith(MOVING_CLIENT):
+def _holder_of(operation: Operation, ending: FinalState) -> str:
+    """Return the server of a write if it is down, or else the container of its client: "db" for "db/2"."""
+    if operation.server in ending.down or operation.client.startswith(MOVING_CLIENT):
         return operation.server
     return operation.client.partition("/")[0]
 

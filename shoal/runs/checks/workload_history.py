@@ -88,6 +88,7 @@ def judge_workload(
         basis=basis,
         traffic=recording.traffic,
         targets=spec.targets,
+        overhead_s=recording.overhead_s,
         unsent=tuple(recording.unsent),
     )
     return with_isolation_anomalies(result, judged.isolation, terms.isolation)
@@ -170,17 +171,17 @@ def build_judge_inputs(
     terms = JudgeOptions(isolation=(basis.isolation or "serializable",), may_differ=basis.may_differ)
     if basis.has_leftovers:
         return [], terms, None
-    last = {(read.container, read.key): read for read in operations if read.phase == "final"}
+    last = {(read.route, read.key): read for read in operations if read.phase == "final"}
     history = []
     for operation in operations:
         judged = operation.to_judge_operation()
-        is_last = operation.phase == "marker" or last.get((operation.container, operation.key)) is operation
+        is_last = operation.phase == "marker" or last.get((operation.route, operation.key)) is operation
         always_counts = operation.phase in ("first", "run") or MODELS[model].read_takes
         if always_counts or (basis.has_final_reads and (is_last or count_repeated_values(judged))):
             history.append(judged)
     if not basis.has_final_reads:
         return history, terms, None
-    said = {read.container: read.said for read in last.values() if read.outcome != "ok"}
+    said = {read.route: read.said for read in last.values() if read.outcome != "ok"}
     return (
         history,
         terms,

@@ -24,7 +24,7 @@ class CutSides:
         sources = [name for traffic in scenario.traffic for name in traffic.source_containers]
         if scenario.compose:
             sources.append(HELPER)
-        entries = [traffic.to for traffic in scenario.traffic if traffic.system and traffic.to]
+        entries = [name for traffic in scenario.traffic if traffic.system for name in traffic.targets]
         entries += [name for name in sources if name in chaos.coordinators]  # such as mongos
         self._proxies = tuple(name for name in dict.fromkeys(entries) if name not in chaos.containers)
         listed = (*chaos.containers, *chaos.coordinators, *self._proxies)

@@ -36,12 +36,12 @@ class Attempt(NamedTuple):
 
 
 class ServerAccess:
-    """Calls the server of each container of a workload's `from`, which may still be starting."""
+    """Calls the server at the end of each route of a workload, which may still be starting."""
 
     def __init__(self, spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient) -> None:
         self.spec, self._testbed, self._docker = spec, testbed, docker
         self.own_logins: dict[str, list[Login]] = {}
-        """By container: the credentials in the settings of its server."""
+        """By route: the credentials in the settings of its server."""
         self._further_logins: list[Login] = []
         self._working_ports: dict[str, int] = {}
         self._rejected: set[tuple[str, int, Login]] = set()
@@ -54,8 +54,9 @@ class ServerAccess:
 
     async def read_logins(self, further_servers: Iterable[str] = ()) -> None:
         """Read the settings of the servers, and of those that may lie behind a proxy. Raises StepFailed."""
-        for name in self.spec.source_containers:
-            self.own_logins[name] = await find_logins(self.spec, self._server_of(name) or name, self._docker)
+        for name in self.spec.routes:
+            container = self._server_of(name) or self._client_of(name)
+            self.own_logins[name] = await find_logins(self.spec, container, self._docker)
         self._further_logins = [
             login for name in further_servers for login in await find_logins(self.spec, name, self._docker)
         ]
@@ -80,10 +81,13 @@ class ServerAccess:
             connection.disconnect()
 
     def _server_of(self, name: str) -> str:
-        """Return the container that the clients in a container connect to; "" if `to` is no container."""
-        if not self.spec.to:
-            return name
-        return self.spec.to if self.spec.to in self._docker.containers else ""
+        """Return the container that a route leads to; "" if its name in `to` is no container."""
+        server = name if self.spec.fails_over else self.spec.target or name
+        return server if not self.spec.to or server in self._docker.containers else ""
+
+    def _client_of(self, name: str) -> str:
+        """Return a container in which a route begins."""
+        return self.spec.source_containers[0] if self.spec.fails_over else name
 
     async def _ports_of(self, name: str) -> list[int]:
         if self.spec.port:
@@ -99,8 +103,9 @@ class ServerAccess:
         # Rejected logins come last. Their connections could keep a round-robin proxy from the primary.
         for login in sorted(dict.fromkeys(logins), key=lambda login: (name, port, login) in self._rejected):
             if (name, port, login) not in self._connections:
+                spec = self.spec.towards(name) if self.spec.fails_over else self.spec
                 self._connections[name, port, login] = ServerConnection(
-                    replace(self.spec, port=port), name, login, self._testbed, self._docker
+                    replace(spec, port=port), self._client_of(name), login, self._testbed, self._docker
                 )
             connection = self._connections[name, port, login]
             result = await connection.call(work, ATTEMPT_S)

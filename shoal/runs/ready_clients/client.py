@@ -16,7 +16,7 @@ from shoal.databases.session import (
 from shoal.docker.deployment.stores import WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.judge import Outcome
-from shoal.runs.ready_clients.connection import CallResult, ServerConnection
+from shoal.runs.ready_clients.connection import CONNECT_S, CallResult, ServerConnection
 from shoal.scenario.workload_models.base import TRANSACTION, Request
 from shoal.scenario.workload_models.table import MODELS
 from shoal.testbed.interface import Testbed
@@ -38,7 +38,8 @@ class WrongValue(NamedTuple):
 class ReadyClient:
     """One client of a workload that has `system`. It takes the place of a program in the container.
 
-    It calls ``stop`` with the reason after an error that no fault explains.
+    It calls ``stop`` with the reason after an error that no fault explains. ``target`` is its server, if `to`
+    is a list.
     """
 
     problem = ""
@@ -50,20 +51,27 @@ class ReadyClient:
         testbed: Testbed,
         docker: DockerClient,
         stop: Callable[[str], None],
+        *,
+        target: str = "",
     ) -> None:
+        route = target or container
+        self.wait_s = 0.0
+        """How much of the time of all its operations was Shoal's own."""
         self.wrong_values: list[WrongValue] = []
         """Those of the last operation, whatever its outcome was."""
         self._store, self._model = store, MODELS[store.spec.model]
         self._container, self._stop = container, stop
         self._connection = ServerConnection(
-            store.spec_of_clients(container),
+            store.spec_of_clients(route),
             container,
-            store.logins[container],
+            store.logins[route],
             testbed,
             docker,
             store.shards,
         )
-        self._is_behind_proxy = store.is_behind_proxy(container)
+        self._follower_s = 0.0 if target else FOLLOWER_S
+        self._server = target or store.spec.target or container
+        self._is_behind_proxy = store.is_behind_proxy(route, docker.containers)
         self._now, self._is_follower_until = testbed.now, -math.inf
         self.first_token = store.spec.carry_spec.first if store.spec.carry_spec else None
         self.token = self.first_token
@@ -71,8 +79,15 @@ class ReadyClient:
 
     def server_of(self, result: CallResult) -> str:
         """Return the name of the server that has got a call, for findings."""
-        asked = self._store.spec.to or self._container
-        return f"{result.redirected_to} (through {asked})" if result.redirected_to else asked
+        return f"{result.redirected_to} (through {self._server})" if result.redirected_to else self._server
+
+    def never_back_off(self) -> None:
+        """Ask the server at every operation, and connect again at once. A schedule limits the attempts."""
+        self._follower_s = self._connection.reconnect_s = 0.0
+
+    async def connect(self) -> None:
+        """Try to connect, so that the time of the first operation does not include that."""
+        await self._connection.connect(CONNECT_S)
 
     async def perform(
         self,
@@ -105,10 +120,11 @@ class ReadyClient:
             return None
 
         if self._now() < self._is_follower_until and not may_lag:
-            return CallResult(Outcome.FAILED, said=str(NotPrimary()))
+            return CallResult(Outcome.FAILED, said=str(NotPrimary()), error=NotPrimary())
         if request.argument is not None:
             self._store.sent[key, request.argument[1] if request.function == "cas" else request.argument] += 1
         result = await self._connection.call(work, timeout_s)
+        self.wait_s += result.wait_s
         if result.outcome is Outcome.OK:  # an answer that comes after its timeout must not change the token
             self.token = result.token
         if may_lag and request.function == self._model.read:
@@ -121,7 +137,7 @@ class ReadyClient:
                 "Either the server has left its protocol, or the trouble is Shoal's; please report it"
             )
         if isinstance(result.error, NotPrimary):
-            self._is_follower_until = self._now() + FOLLOWER_S
+            self._is_follower_until = self._now() + self._follower_s
             if self._is_behind_proxy:  # which may lead the next connection to the primary
                 self._connection.disconnect()
         return result

@@ -26,7 +26,7 @@ from shoal.testbed.interface import Testbed, Unsupported
 lazy from shoal.runs.ready_clients.http_store import HttpStoreSession
 
 CONNECT_S = 2.0
-"""The least timeout for connecting and logging in."""
+"""The least timeout for connecting and logging in, unless the client has another server to try."""
 RECONNECT_S = 0.25
 """The least time between two attempts to connect."""
 GRACE_S = 1.0
@@ -49,6 +49,8 @@ class CallResult(NamedTuple):
     """The host that has answered in place of the client's own server."""
     token: Any = None
     """What the client of an HTTP store carries to its next request, if the call has succeeded."""
+    wait_s: float = 0.0
+    """How long Shoal has needed to pass the call to its thread, and the result back."""
 
 
 class ServerConnection:
@@ -69,15 +71,25 @@ class ServerConnection:
         self._session: Session | None = None
         self._thread = ThreadPoolExecutor(1, "ready client")
         self._next_connect_at = testbed.now()
+        self.reconnect_s = RECONNECT_S
 
     async def call(self, work: Callable[[Session], object], timeout_s: float) -> CallResult:
         """Do ``work`` once with a connected session. If connecting fails, the call has failed."""
-        if self._session is None:
-            connected = await self._connect(max(timeout_s, CONNECT_S))
-            if connected.outcome is not Outcome.OK:
-                self.disconnect()
-                return connected._replace(outcome=Outcome.FAILED)
-        return await self._run_in_thread(work, timeout_s)
+        connected = await self.connect(timeout_s if self._spec.fails_over else max(timeout_s, CONNECT_S))
+        if connected.outcome is not Outcome.OK:
+            return connected
+        result = await self._run_in_thread(work, timeout_s)
+        return result._replace(wait_s=connected.wait_s + result.wait_s)
+
+    async def connect(self, timeout_s: float) -> CallResult:
+        """Connect and log in, unless that is done."""
+        if self._session is not None:
+            return CallResult(Outcome.OK)
+        connected = await self._connect(timeout_s)
+        if connected.outcome is Outcome.OK:
+            return connected
+        self.disconnect()
+        return connected._replace(outcome=Outcome.FAILED)
 
     def disconnect(self) -> None:
         """End the session without waiting for it. The next call connects again."""
@@ -90,7 +102,7 @@ class ServerConnection:
 
     async def _connect(self, timeout_s: float) -> CallResult:
         await self._testbed.sleep_until(self._next_connect_at)
-        self._next_connect_at = self._testbed.now() + RECONNECT_S
+        self._next_connect_at = self._testbed.now() + self.reconnect_s
         if (placed := self._docker.containers.get(self._container)) is None:
             return CallResult(Outcome.FAILED, said=f"container {self._container} does not run")
         tunnels = Tunnels(partial(self._testbed.connect_tunnel, placed.node, self._container), self._spec)
@@ -102,9 +114,17 @@ class ServerConnection:
         session = self._session
         assert session is not None, "the caller has connected"
         session.timeout_s, session.numbers_read, session.redirected_to = timeout_s, [], ""
+        now = self._testbed.now
+
+        def attempt() -> tuple[CallResult, float]:
+            began = now()
+            return _attempt(work, session), now() - began
+
+        submitted = now()
         try:
             async with asyncio.timeout(timeout_s + (GRACE_S if session.has_own_timeout else 0.0)):
-                result = await asyncio.wrap_future(self._thread.submit(_attempt, work, session))
+                result, took_s = await asyncio.wrap_future(self._thread.submit(attempt))
+            result = result._replace(wait_s=max(0.0, now() - submitted - took_s))
         except TimeoutError as error:
             result = CallResult(Outcome.UNKNOWN, said=f"{NO_ANSWER} {timeout_s:g} s", error=error)
         except asyncio.CancelledError:

@@ -40,11 +40,15 @@ class StoreNotReady(StepFailed):
 async def prepare_http_store(
     spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient, within_s: float
 ) -> WorkloadStore:
-    """Return a new store, once the server of each container of `from` answers. Raises StepFailed."""
+    """Return a new store, once the server of each route answers. Raises StepFailed."""
     name, deadline = f"shoal{secrets.token_hex(4)}", timeouts.Deadline(within_s)
+    place = "at" if spec.fails_over else "in"
 
-    async def call(container: str, work: Callable[[Session], object]) -> CallResult:
-        connection = ServerConnection(spec, container, Login(), testbed, docker)
+    async def call(route: str, work: Callable[[Session], object]) -> CallResult:
+        own, container = (
+            (spec.towards(route), spec.source_containers[0]) if spec.fails_over else (spec, route)
+        )
+        connection = ServerConnection(own, container, Login(), testbed, docker)
         try:
             result = await connection.call(work, ATTEMPT_S)
         finally:
@@ -59,27 +63,25 @@ async def prepare_http_store(
     async def try_write() -> str:
         """Return "" once a replica confirms a write, and otherwise what the last one has said."""
         refusal = ""
-        for container in spec.source_containers:
-            result = await call(
-                container, lambda session: session.write(name, PROBED_KEY, Request("write", 0))
-            )
+        for route in spec.routes:
+            result = await call(route, lambda session: session.write(name, PROBED_KEY, Request("write", 0)))
             if result.outcome is Outcome.OK:
                 return ""
-            refusal = f'in {container}, "{result.said}"'
+            refusal = f'{place} {route}, "{result.said}"'
         return refusal
 
-    for container in spec.source_containers:
-        while not _is_answer(result := await call(container, read)):
+    for route in spec.routes:
+        while not _is_answer(result := await call(route, read)):
             if deadline.is_over():
                 problem = f"the HTTP store is not ready after {within_s:g} s"
-                raise StoreNotReady(problem, f'in {container}, port {spec.port}, "{result.said}"')
+                raise StoreNotReady(problem, f'{place} {route}, port {spec.port}, "{result.said}"')
             await testbed.sleep_until(testbed.now() + POLL_S)
     deadline = timeouts.Deadline(FIRST_WRITE_S)
     while (refusal := await try_write()) and not deadline.is_over():
         await testbed.sleep_until(testbed.now() + POLL_S)
-    servers = (spec.to,) if spec.to else spec.source_containers
+    servers = spec.targets or spec.source_containers
     members = dict.fromkeys(servers, Member(spec.port or 0, Login()))
-    logins = dict.fromkeys(spec.source_containers, Login())
+    logins = dict.fromkeys(spec.routes, Login())
     return WorkloadStore(spec, name, logins, members=members, refused_write=refusal)
 
 

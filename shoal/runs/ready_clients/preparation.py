@@ -50,7 +50,7 @@ async def take_store(spec: ScenarioTraffic, testbed: Testbed, docker: DockerClie
             docker.unused_stores.remove(store)
             return store
     # In the middle of a run, the hosts of other containers may be frozen.
-    return await prepare_store(spec, testbed, docker, [spec.to] if spec.to else spec.source_containers)
+    return await prepare_store(spec, testbed, docker, spec.targets or spec.source_containers)
 
 
 async def prepare_store(
@@ -77,8 +77,8 @@ async def prepare_store(
             creation = await system.create_store(number)
             if arrivals := await system.wait_for_arrival(creation):
                 name, shards = creation.result.value
-                logins = {container: arrival.login for container, arrival in arrivals.items()}
-                ports = {container: arrival.port for container, arrival in arrivals.items()}
+                logins = {route: arrival.login for route, arrival in arrivals.items()}
+                ports = {route: arrival.port for route, arrival in arrivals.items()}
                 store = WorkloadStore(spec, name, logins, ports, shards)
                 return replace(store, members=await members.find_members(store, access))
     finally:
@@ -143,7 +143,7 @@ class _StartingSystem:
             await self._pause(failures)
 
     async def wait_for_arrival(self, creation: Attempt) -> dict[str, Attempt] | None:
-        """Return the call with which each container has seen the store; None if it has not come in time."""
+        """Return the call with which each route has shown the store; None if it has not come in time."""
         arrivals, deadline = {}, timeouts.Deadline(ARRIVAL_S)
         store: str = creation.result.value.name
         for name, own in self._access.own_logins.items():
@@ -157,7 +157,8 @@ class _StartingSystem:
                 await self._pause({name: arrivals[name]})
                 if deadline.is_over():
                     return None
-            if self._spec.to:  # of the ports of a proxy, only this one is known to lead to the primary
+            # Of the ports of a proxy, only this one is known to lead to the primary.
+            if len(self._spec.targets) == 1:
                 arrivals[name] = arrivals[name]._replace(port=creation.port)
         return arrivals
 
@@ -176,7 +177,8 @@ class _StartingSystem:
         else:
             problem = f"is not ready after {self._within_s:g} s"
             advice = "look at the server's log, and at the workload's `port` and `to`"
-        said = "; ".join(f'in {name}, "{failure.result.said}"' for name, failure in failures.items())
+        place = "at" if self._spec.fails_over else "in"
+        said = "; ".join(f'{place} {name}, "{failure.result.said}"' for name, failure in failures.items())
         problem = f"{self._spec.system} {problem}"
         facts = FailureFacts(problem, is_unknown=not all(map(self._is_mistake_of_scenario, rejections)))
         return StepFailed(f"{problem} ({said}): {advice}", facts)

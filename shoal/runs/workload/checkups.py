@@ -10,7 +10,8 @@ from dataclasses import replace
 
 from shoal.judge.verdict import Harm
 from shoal.runs.faults.record import FaultHistory
-from shoal.runs.workload.operations import Client, OperationRunner
+from shoal.runs.workload.client import Client
+from shoal.runs.workload.operations import OperationRunner
 from shoal.runs.workload.recording import WorkloadRecording
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload_models.base import Request, confirmed_writes
@@ -83,7 +84,7 @@ def time_of_loss(recording: WorkloadRecording, lost: Sequence[OperationResult], 
     for read in reads:
         last_seen |= dict.fromkeys(writes.keys() & read.result, read)
     began = {write.value: write.began for write in confirmed_writes(recording.operations)}
-    readers = {read.container for read in reads if read.phase == "run"}
+    readers = {read.route for read in reads if read.phase == "run"}
     gone, until = list(writes), found_at
     for read in reads:
         newest = max((began.get(value, 0.0) for value in read.result), default=0.0)
@@ -94,7 +95,7 @@ def time_of_loss(recording: WorkloadRecording, lost: Sequence[OperationResult], 
             and seen.ended <= read.began
             and writes[value].ended <= newest
             # Another replica may never have had the write.
-            and (seen.container == read.container or seen.container not in readers)
+            and (seen.route == read.route or seen.route not in readers)
         ]
         if lacked:
             gone, until = lacked, min(read.ended, found_at)

@@ -35,6 +35,8 @@ class ExecPerOperationClient:
     """
 
     problem = ""
+    wait_s = 0.0
+    """The start of a command cannot be told from its work. The workload measures it once, at its end."""
 
     def __init__(self, container: str, docker: DockerClient, tasks: TaskScope) -> None:
         self._container, self._docker, self._tasks = container, docker, tasks
@@ -121,6 +123,8 @@ class PersistentClientProcess:
         """Whether the next call must go to the same program, as those of a transaction must."""
         self.problem = ""
         """Why its replies cannot be trusted."""
+        self.wait_s = 0.0
+        """How long Shoal has needed to start all its processes."""
 
     @property
     def is_running(self) -> bool:
@@ -233,6 +237,7 @@ class PersistentClientProcess:
             if self._docker.was_container_host_killed(self._container):
                 raise CommandNotStarted(f"{placed.node} is down") from None
             raise CommandNotStarted(str(error)) from None
+        self.wait_s += self._testbed.now() - self._started_at
         # A server that is still loading answers the echo with an error, so it is sent again.
         wait_s = GREETING_S
         while self._echo:

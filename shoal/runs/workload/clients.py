@@ -6,10 +6,10 @@ After all faults have ended, the final reads look for lost writes.
 
 import asyncio
 import itertools
-import math
 import random
 from collections.abc import Callable, Collection
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 
 from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.docker.deployment.stores import WorkloadStore
@@ -20,16 +20,15 @@ from shoal.runs.ready_clients.client import ReadyClient
 from shoal.runs.ready_clients.http_store import key_name
 from shoal.runs.ready_clients.preparation import take_store
 from shoal.runs.workload.checkups import CheckupReader
-from shoal.runs.workload.client_commands import (
-    ClientStartThrottle,
-    ExecPerOperationClient,
-    PersistentClientProcess,
-)
+from shoal.runs.workload.client import Client, ClientFactory
 from shoal.runs.workload.moving import MovingClient, MovingClients
-from shoal.runs.workload.operations import NEW_KEY, Client, OperationRunner
+from shoal.runs.workload.operations import NEW_KEY, OperationRunner
+from shoal.runs.workload.overhead import record_overhead
 from shoal.runs.workload.pace import SLOWED_S, Pace
-from shoal.runs.workload.recording import Resumption, WorkloadRecording
-from shoal.runs.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled
+from shoal.runs.workload.recording import WorkloadRecording
+from shoal.runs.workload.resumption import wait_for_writes_to_resume
+from shoal.runs.workload.schedule import Schedule
+from shoal.runs.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled, is_container_down
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
@@ -48,6 +47,17 @@ STAYED = "without `carry`, each client stayed at one replica"
 NOTHING_TO_CARRY = "a write was confirmed without a token in the place that `carry` names"
 
 
+@dataclass(slots=True)
+class _Seat:
+    """One of a workload's `clients` or `readers`. If they move, one client after another takes it."""
+
+    client: Client
+    moving: MovingClient | None
+    may_write: bool
+    all_clients: Callable[[], int]
+    confirmed: Callable[[float, str], None]
+
+
 class WorkloadRunner:
     """Runs the clients of one workload, and records their history. ``seed`` decides their operations."""
 
@@ -64,7 +74,7 @@ class WorkloadRunner:
         self.is_scripted = False
         """Whether a script finishes it, and judges its result."""
         self.pace = Pace(spec.every_s, spec.client_count)
-        self._testbed, self._docker, self._faults, self._tasks = testbed, docker, faults, tasks
+        self._testbed, self._docker, self._faults = testbed, docker, faults
         self._rng = random.Random(seed)
         self._model = model = spec.create_workload_model(self._rng)
         self._recording = WorkloadRecording(spec, model, spec.name, testbed.now(), testbed.now())
@@ -75,16 +85,23 @@ class WorkloadRunner:
         self._clients: dict[str, Client] = {}
         self._moving: MovingClients | None = None
         if isinstance(model, CausalModel) and spec.carry is not None:
-            self._moving = MovingClients(model, spec.source_containers, self._create_ready_client, self._rng)
-        self.store: WorkloadStore | None = None
-        """What was prepared for its ready clients."""
+            self._moving = MovingClients(model, spec.routes, self._rng)
+        self._factory = ClientFactory(spec, testbed, docker, tasks, self._stop_clients)
+        self._schedule: Schedule | None = None
+        if spec.rate is not None:
+            self._schedule = Schedule(spec.every_s, spec.timeout_s, testbed.now, self._recording.unsent)
+        self._tries = itertools.count()
         self.on_store: Callable[[WorkloadStore], None] = lambda _: None
-        self._starts = {container: ClientStartThrottle(testbed) for container in spec.source_containers}
         self._is_stopping, self._has_stopped, self._is_over = (
             asyncio.Event(),
             asyncio.Event(),
             asyncio.Event(),
         )
+
+    @property
+    def store(self) -> WorkloadStore | None:
+        """What was prepared for its ready clients."""
+        return self._factory.store
 
     @property
     def recording_so_far(self) -> WorkloadRecording:
@@ -122,13 +139,13 @@ class WorkloadRunner:
         """Run the workload's clients until ``stop_and_do_final_reads`` is called.
 
         The callback ``all_clients`` returns the number of clients in all workloads of the run. The callback
-        ``confirmed`` is called after each successful write, with its start time and its client's container.
+        ``confirmed`` is called after each successful write, with its start time and its route.
         """
         try:
             try:
                 if self.spec.system:
-                    self.store = await take_store(self.spec, self._testbed, self._docker)
-                    self.on_store(self.store)
+                    self._factory.store = await take_store(self.spec, self._testbed, self._docker)
+                    self.on_store(self._factory.store)
                 self._note_conditions()
                 if self._model.begins_empty and self.spec.system != HTTP:  # whose keys are random
                     await self._check_initially_empty()
@@ -137,9 +154,10 @@ class WorkloadRunner:
                     for _ in range(self.spec.clients_per_container + (self.spec.readers or 0))
                     for name in self.spec.source_containers
                 ]
-                await asyncio.gather(
-                    *(self._run_client(*pair, all_clients, confirmed) for pair in enumerate(containers))
-                )
+                runs = [self._run_client(*pair, all_clients, confirmed) for pair in enumerate(containers)]
+                if self._schedule is not None:
+                    runs.append(self._schedule.run(self._wait_until_next_operation))
+                await asyncio.gather(*runs)
             except StepFailed as error:
                 self._recording.stopped = str(error)
             finally:
@@ -150,7 +168,7 @@ class WorkloadRunner:
             await self._is_over.wait()
         finally:
             for client in self._clients.values():
-                client.program.close()
+                client.close()
 
     async def stop_and_do_final_reads(
         self, unsettled: Unsettled, say: Callable[[str], None], is_intact: IsIntact | None = None
@@ -160,15 +178,18 @@ class WorkloadRunner:
         If the workload has a `recovery` time limit, first wait for a write to succeed after the last fault.
         """
         if self.spec.recovery is not None:
-            self._recording.resumption = await self._wait_for_writes_to_resume(self.spec.recovery)
+            self._recording.resumption = await wait_for_writes_to_resume(
+                self._recording, self._faults, self._testbed, self.spec.recovery
+            )
         self._is_stopping.set()
         await self._has_stopped.wait()
         if self._model.read and self._model.latest is not None and not self._recording.cannot_be_judged:
-            readers = [self._get_or_create_client(name, name) for name in self.spec.source_containers]
+            readers = await self._final_readers()
             settling = FinalReadRunner(
                 self._recording, self._operations, readers, self._testbed, self._docker
             )
             self._recording.ending = await settling.read_final_state(unsettled, say, is_intact)
+        await record_overhead(self._recording, self._docker, self._testbed)
         self._is_over.set()
 
     async def try_write(self, container: str) -> OperationResult:
@@ -180,13 +201,13 @@ class WorkloadRunner:
         request = (
             self._model.write(keys[0]) if self._model.read else self._model.choose_next_operation(container)
         )
-        client = Client(container, container, self._create_command_executor(container))
+        client = self._factory.create(container, container, next(self._tries))
         try:
             return await OperationRunner(
                 replace(self._recording, operations=[]), self._testbed.now
             ).send_and_record(client, request)
         finally:
-            client.program.close()
+            client.close()
 
     # -- the clients ------------------------------------------------------------------------------
 
@@ -195,28 +216,24 @@ class WorkloadRunner:
             self._recording.notes[f"the store knows key 1 as {key_name(self.store.name, 1)}, and so on"] = (
                 None
             )
-        if self._model.has_moving_clients and self.spec.carry is None:
+        if self._model.has_moving_clients and self.spec.carry is None and not self.spec.fails_over:
             self._recording.notes[STAYED] = None
 
-    def _get_or_create_client(self, name: str, container: str) -> Client:
+    def _get_or_create_client(self, name: str, container: str, number: int = 0) -> Client:
         if name not in self._clients:
-            self._clients[name] = Client(name, container, self._create_command_executor(container))
+            self._clients[name] = self._factory.create(name, container, number)
         return self._clients[name]
 
-    def _create_command_executor(
-        self, container: str
-    ) -> ExecPerOperationClient | PersistentClientProcess | ReadyClient:
-        if self.store is not None:
-            return self._create_ready_client(container)
-        if self.spec.client_spec is None:
-            return ExecPerOperationClient(container, self._docker, self._tasks)
-        return PersistentClientProcess(
-            container, self.spec.client_spec, self._docker, self._testbed, self._starts[container]
-        )
-
-    def _create_ready_client(self, container: str) -> ReadyClient:
-        assert self.store is not None, "run_clients has taken it"
-        return ReadyClient(self.store, container, self._testbed, self._docker, self._stop_clients)
+    async def _final_readers(self) -> list[Client]:
+        """Return a client for each route, named after it. It never fails over, so replicas can differ."""
+        spec = self.spec
+        if not spec.fails_over:
+            return [self._get_or_create_client(name, name) for name in spec.routes]
+        running = [name for name in spec.source_containers if not await is_container_down(name, self._docker)]
+        container = (running or spec.source_containers)[0]
+        readers = [self._factory.create_on_route(name, name, container) for name in spec.routes]
+        self._clients |= {f"the reader at {reader.name}": reader for reader in readers}
+        return readers
 
     def _stop_clients(self, reason: str) -> None:
         """Keep the workload from passing. Its history stays valid, so the final reads still follow."""
@@ -235,61 +252,93 @@ class WorkloadRunner:
         all_clients: Callable[[], int],
         confirmed: Callable[[float, str], None],
     ) -> None:
-        spec = self.spec
+        spec, moving = self.spec, None
         place = number // len(spec.source_containers) + 1
-        name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
-        moving = MovingClient(container, self._moving) if self._moving else None
-        client = moving.client if moving else self._get_or_create_client(name, container)
-        self._clients[client.name] = client
-        at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
-        if spec.system and place <= spec.clients_per_container:
-            at = self._testbed.now()  # such short operations overlap only if they begin together
-        while await self._wait_until_next_operation(at):
-            at = self.pace.next_time(at, self._testbed.now())
-            if (
-                hanging := client.program.count_abandoned_processes()
-            ) and hanging >= OPEN_MAX // all_clients():
-                self._recording.notes[PAUSED] = None
-                at = max(at, self._testbed.now() + ROUND_S / 10)
-            elif client.container in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
-                at = max(at, self._testbed.now() + ROUND_S / 2)
-            elif place > spec.clients_per_container:
-                if (
-                    read := moving.choose_request(may_write=False)
-                    if moving
-                    else self._model.choose_next_read()
-                ):
-                    client = self._move(client, moving, await self._operations.send_and_record(client, read))
-            else:
-                request = moving.choose_request() if moving else self._model.choose_next_operation(name)
-                operation = await self._operations.send_and_record(client, request)
-                unknown_in_a_row = unknown_in_a_row + 1 if operation.outcome == "unknown" else 0
-                if spec.recovery is None:  # a client that backs off could miss that limit
-                    at = self.pace.after_unknown_outcomes(unknown_in_a_row, at, self._testbed.now())
-                if (operation.kind, operation.outcome) == ("write", "ok"):
-                    # A fault that waits for a write must not cut a checkup short, so it gets the next write.
-                    if await self._checkups.read_if_due(client):
-                        at = self._testbed.now()
-                    elif not self._checkups.in_flight:
-                        confirmed(operation.began, client.container)
-                client = self._move(client, moving, operation)
+        if self._moving:
+            create = partial(self._factory.create_on_route, container=container)
+            moving = MovingClient(spec.routes[number % len(spec.routes)], self._moving, create)
+            client = self._clients[moving.client.name] = moving.client
+        else:
+            is_numbered = spec.clients_per_container > 1 or spec.readers or spec.fails_over
+            name = f"{container}/{place}" if is_numbered else container
+            client = self._get_or_create_client(name, container, number)
+        seat = _Seat(client, moving, place <= spec.clients_per_container, all_clients, confirmed)
+        if self._schedule is None:
+            await self._follow_pace(seat, number)
+        else:
+            await self._follow_schedule(seat, self._schedule)
         # Faults can keep a waiting client from being served until the very end.
         deadline = self._testbed.now() + spec.settle_s
         while moving and moving.is_waiting and self._testbed.now() < deadline:
             await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
-            read = moving.choose_request()
-            client = self._move(client, moving, await self._operations.send_and_record(client, read))
+            self._move(seat, await self._operations.send_and_record(seat.client, moving.choose_request()))
 
-    def _move(self, client: Client, moving: MovingClient | None, operation: OperationResult) -> Client:
-        """Return the client that makes the operation after this one."""
-        if moving is None:
-            return client
+    async def _follow_pace(self, seat: _Seat, number: int) -> None:
+        """Make each operation some time after the client's last one."""
+        at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
+        if self.spec.system and seat.may_write:
+            at = self._testbed.now()  # such short operations overlap only if they begin together
+        while await self._wait_until_next_operation(at):
+            at = self.pace.next_time(at, self._testbed.now())
+            if self._must_pause(seat):
+                at = max(at, self._testbed.now() + ROUND_S / 10)
+            elif seat.client.route in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
+                seat.client.fail_over()
+                at = max(at, self._testbed.now() + ROUND_S / 2)
+            elif request := self._choose_request(seat):
+                operation = await self._operations.send_and_record(seat.client, request)
+                unknown_in_a_row = unknown_in_a_row + 1 if operation.outcome == "unknown" else 0
+                if seat.may_write and self.spec.recovery is None:  # backing off could miss that limit
+                    at = self.pace.after_unknown_outcomes(unknown_in_a_row, at, self._testbed.now())
+                if (operation.kind, operation.outcome) == ("write", "ok"):
+                    # A fault that waits for a write must not cut a checkup short, so it gets the next write.
+                    if await self._checkups.read_if_due(seat.client):
+                        at = self._testbed.now()
+                    elif not self._checkups.in_flight:
+                        seat.confirmed(operation.began, operation.route)
+                self._move(seat, operation)
+
+    async def _follow_schedule(self, seat: _Seat, schedule: Schedule) -> None:
+        """Make the oldest operation that is due, whenever the client is free. Checkups would delay them."""
+        if isinstance(seat.client.program, ReadyClient):
+            await seat.client.program.connect()
+        while turn := await schedule.take():
+            operation = None
+            if not self._must_pause(seat) and (request := self._choose_request(seat)):
+                operation = await self._operations.send_and_record(seat.client, request, turn=turn)
+                if (operation.kind, operation.outcome) == ("write", "ok"):
+                    seat.confirmed(operation.began, operation.route)
+                self._move(seat, operation)
+            if operation is None or operation.is_standby:
+                schedule.put_back(turn)
+                await self._testbed.sleep_until(self._testbed.now() + ROUND_S / 2)
+            else:
+                schedule.finish()
+
+    def _must_pause(self, seat: _Seat) -> bool:
+        """Return whether so many of a client's commands hang that it must not start another."""
+        hanging = seat.client.count_abandoned_processes()
+        if hanging and hanging >= OPEN_MAX // seat.all_clients():
+            self._recording.notes[PAUSED] = None
+            return True
+        return False
+
+    def _choose_request(self, seat: _Seat) -> Request | None:
+        if seat.moving:
+            return seat.moving.choose_request(may_write=seat.may_write)
+        if seat.may_write:
+            return self._model.choose_next_operation(seat.client.name)
+        return self._model.choose_next_read()
+
+    def _move(self, seat: _Seat, operation: OperationResult) -> None:
+        """Let a moving client decide who makes the operation after this one, and where."""
+        if (moving := seat.moving) is None:
+            return
         if (operation.kind, operation.outcome) == ("write", "ok") and not moving.has_token:
             self._recording.notes[NOTHING_TO_CARRY] = None
-        del self._clients[client.name]
-        client = moving.move_after(operation)
-        self._clients[client.name] = client
-        return client
+        del self._clients[seat.client.name]
+        seat.client = moving.move_after(operation)
+        self._clients[seat.client.name] = seat.client
 
     async def _check_initially_empty(self) -> None:
         """Read the system before the first write, and stop the workload if it holds data of an earlier run.
@@ -336,34 +385,13 @@ class WorkloadRunner:
             await self._testbed.sleep_until(min(at, now + ROUND_S))
             if at <= now + ROUND_S:
                 break
-        if len(self._recording.operations) >= OPERATIONS_MAX or self._operations.elements >= ELEMENTS_MAX:
+        count, advice = len(self._recording.operations), "make every longer, or reads smaller"
+        if self._schedule is not None:
+            count += len(self._recording.unsent) + self._schedule.waiting
+            advice = "lower the rate, or make reads smaller"
+        if count >= OPERATIONS_MAX or self._operations.elements >= ELEMENTS_MAX:
             self._recording.stopped = self._recording.stopped or (
                 f"the clients stopped at {self._testbed.now():.1f} s, at the limit of {OPERATIONS_MAX:,} "
-                f"operations or {ELEMENTS_MAX:,} values read: make every longer, or reads smaller"
+                f"operations or {ELEMENTS_MAX:,} values read: {advice}"
             )
         return not (self._is_stopping.is_set() or self._recording.stopped)
-
-    async def _wait_for_writes_to_resume(self, limit_s: float) -> Resumption:
-        """Wait for a successful write, at most until ``limit_s`` after the last fault."""
-        recording, faults = self._recording, self._faults.faults.values()
-        ends = [
-            fault.began if fault.ended is None else fault.ended for fault in faults if fault.why != "refusal"
-        ]
-        if (since := max(ends, default=-math.inf)) < recording.began:
-            return Resumption("no fault", since, limit_s)
-        while True:
-            writes = [
-                operation
-                for operation in recording.operations
-                if operation.kind == "write" and operation.began >= since
-            ]
-            first = min((write.ended for write in writes if write.outcome == "ok"), default=math.inf)
-            if first <= since + limit_s:
-                recording.notes[f"writes succeeded again {first - since:.1f} s after the last fault"] = None
-                return Resumption("resumed", since, limit_s)
-            if recording.stopped or self._testbed.now() >= since + limit_s:
-                break
-            await self._testbed.sleep_until(min(since + limit_s, self._testbed.now() + ROUND_S))
-        if recording.stopped or not any(write.began < since + limit_s for write in writes):
-            return Resumption("not tried", since, limit_s)
-        return Resumption("not resumed", since, limit_s)

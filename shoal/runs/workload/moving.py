@@ -10,10 +10,11 @@ waits where it was refused, until some replica has served such a token.
 import itertools
 import random
 from collections.abc import Callable, Sequence
+from typing import cast
 
 from shoal.judge.by_model.final_reads import MOVING_CLIENT
 from shoal.runs.ready_clients.client import ReadyClient
-from shoal.runs.workload.operations import Client
+from shoal.runs.workload.client import Client
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload_models.base import Request
 from shoal.scenario.workload_models.causal import CausalModel
@@ -31,31 +32,31 @@ FAILURES_MAX = 2
 
 
 class MovingClients:
-    """What the moving clients of one workload share. ``connect`` returns a new program in a container."""
+    """What the moving clients of one workload share. ``replicas`` are its routes."""
 
-    def __init__(
-        self,
-        model: CausalModel,
-        replicas: Sequence[str],
-        connect: Callable[[str], ReadyClient],
-        rng: random.Random,
-    ) -> None:
-        self.model, self.replicas, self.connect, self.rng = model, replicas, connect, rng
+    def __init__(self, model: CausalModel, replicas: Sequence[str], rng: random.Random) -> None:
+        self.model, self.replicas, self.rng = model, replicas, rng
         self.names = (f"{MOVING_CLIENT}{number}" for number in itertools.count(1))
         self.has_served_foreign_token = False
         self.waiting: MovingClient | None = None
 
 
 class MovingClient:
-    """Stands for one client at a time. Each begins at the replica ``home``."""
+    """Stands for one client at a time. Each begins at the replica ``home``.
 
-    def __init__(self, home: str, shared: MovingClients) -> None:
-        self._home, self._shared, self._rng = home, shared, shared.rng
-        self._program = shared.connect(home)
-        self.client = Client(next(shared.names), home, self._program)
+    ``create`` returns a ready client with a name, at a replica.
+    """
+
+    def __init__(self, home: str, shared: MovingClients, create: Callable[[str, str], Client]) -> None:
+        self._home, self._shared, self._rng, self._create = home, shared, shared.rng, create
+        self.client = create(next(shared.names), home)
         self._served_at, self._failures = home, 0
         self._token_from: str | None = None
         self._has_moved = self._only_reads = False
+
+    @property
+    def _program(self) -> ReadyClient:
+        return cast(ReadyClient, self.client.program)
 
     @property
     def has_token(self) -> bool:
@@ -83,7 +84,7 @@ class MovingClient:
 
     def move_after(self, operation: OperationResult) -> Client:
         """Decide who makes the operation after this one, and where."""
-        here = self.client.container
+        here = self.client.route
         if self._waits_after(operation):
             return self.client
         if operation.outcome == "ok":
@@ -99,13 +100,13 @@ class MovingClient:
         elif self._failures or self._rng.random() < MOVE_RATE:
             others = [name for name in self._shared.replicas if name != here]
             self._go(self.client.name, self._rng.choice(others or [here]))
-        self._has_moved = self.client.container != here
+        self._has_moved = self.client.route != here
         return self.client
 
     def _waits_after(self, operation: OperationResult) -> bool:
         """Return whether the client stays to repeat a read with the token of another replica."""
         shared = self._shared
-        here = self.client.container
+        here = self.client.route
         is_foreign = operation.kind == "read" and self._token_from not in (None, here)
         if operation.outcome == "ok" and (operation.kind == "write" or operation.result is not None):
             self._token_from = here
@@ -114,11 +115,11 @@ class MovingClient:
             shared.waiting = self if is_foreign and not shared.has_served_foreign_token else None
         return self.is_waiting
 
-    def _go(self, name: str, container: str) -> None:
-        earlier, self._program = self._program, self._shared.connect(container)
+    def _go(self, name: str, replica: str) -> None:
+        earlier, is_same_client = self._program, name == self.client.name
+        self.client = self._create(name, replica)
         earlier.close()
-        if name == self.client.name:
+        if is_same_client:
             self._program.token = earlier.token
         else:
             self._token_from = None
-        self.client = Client(name, container, self._program)

@@ -9,11 +9,12 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.databases.session import NotANumber, OtherValue
+from shoal.databases.session import NoEffect, NotANumber, NotPrimary, OtherValue
 from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
 from shoal.runs.ready_clients.client import ReadyClient
-from shoal.runs.workload.client_commands import ExecPerOperationClient, PersistentClientProcess
+from shoal.runs.workload.client import Client
+from shoal.runs.workload.client_commands import PersistentClientProcess
 from shoal.runs.workload.recording import WorkloadRecording
 from shoal.runs.workload.replies import (
     NumericReplyValidator,
@@ -21,7 +22,9 @@ from shoal.runs.workload.replies import (
     interpret_reply,
     mentions_error,
 )
+from shoal.runs.workload.schedule import Turn
 from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
+from shoal.scenario.schema.background import SERVER
 from shoal.scenario.workload_models.base import TRANSACTION, Request
 from shoal.testbed.interface import Outcome
 
@@ -31,20 +34,15 @@ FINAL_READ_S = 10.0
 NEW_KEY = "use a new key or table"
 
 
-class Client(NamedTuple):
-    """One client of a workload."""
-
-    name: str
-    container: str
-    program: ExecPerOperationClient | PersistentClientProcess | ReadyClient
-
-
 class _CommandReply(NamedTuple):
     reply: OperationReply
     said: str = ""
     is_late: bool = False
     is_unsent: bool = False
     server: str = ""
+    is_at_follower: bool = False
+    is_conflict: bool = False
+    """Whether the server has aborted a transaction, which is no reason to leave it."""
 
 
 class OperationRunner:
@@ -66,9 +64,7 @@ class OperationRunner:
         functions = self._model.functions | self._model.optional
         self._shapes, self._commands = functions, {name: self._spec.command_of(name) for name in functions}
         self._counts = {
-            name: NumericReplyValidator(
-                are_usual=self._model.prints_counts, servers=len(self._spec.source_containers)
-            )
+            name: NumericReplyValidator(are_usual=self._model.prints_counts, servers=len(self._spec.routes))
             for name in functions
         }
         self.own_values: range | None = None
@@ -77,9 +73,13 @@ class OperationRunner:
         """How many values all reads have returned."""
 
     async def send_and_record(
-        self, client: Client, request: Request, phase: Phase = "run"
+        self, client: Client, request: Request, phase: Phase = "run", turn: Turn | None = None
     ) -> OperationResult:
-        """Send a client's read, write or transaction to the user's system, and record it in the history."""
+        """Send a client's read, write or transaction to the user's system, and record it in the history.
+
+        After an error, the client fails over. It repeats the operation at the next server only if that has
+        certainly had no effect, so the history has one operation for all attempts.
+        """
         spec, operations = self._spec, self._recording.operations
         place, began = len(operations), self._timestamps.take(is_end=False)
         operation = OperationResult(
@@ -94,37 +94,63 @@ class OperationRunner:
             outcome="unknown",
             said="the run ended first",
             phase=phase,
+            due=None if turn is None else min(turn.due, began),
+            wait_s=0.0 if turn is None else turn.wait_s,
         )
         operations.append(operation)
         is_final_read = phase in ("final", "marker") and operation.kind == "read"
         timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if is_final_read else spec.timeout_s
-        reply, said, *_, server = await self._perform(client, request, timeout_s, phase)
+        for _ in client.programs:
+            operation, is_answered = await self._attempt(client, request, timeout_s, operation)
+            if is_answered:
+                client.has_session = self._model.has_sessions
+                break
+            client.fail_over()
+            if operation.outcome != "failed" or operation.ended >= began + timeout_s:
+                break
+        operations[place] = self._model.record_outcome(operation, is_refused=operation.is_refused)
+        return operations[place]
+
+    async def _attempt(
+        self, client: Client, request: Request, timeout_s: float, operation: OperationResult
+    ) -> tuple[OperationResult, bool]:
+        """Ask the client's current server. Return the operation, and whether that server has served it."""
+        program, waited_s = client.program, client.program.wait_s
+        answer = await self._perform(client, request, timeout_s, operation.phase)
+        reply = answer.reply
         operation = structs.replace(
             operation,
+            client=client.name,
             result=reply.result,
-            ended=max(began, self._timestamps.take(is_end=True)),
+            ended=max(operation.began, self._timestamps.take(is_end=True)),
             outcome=reply.outcome.value,
-            said=said,
+            said=answer.said,
             is_unreadable=reply.is_unreadable,
-            server=server,
+            server=answer.server or client.target,
+            target=client.target,
             is_refused=reply.is_refusal,
+            is_standby=answer.is_at_follower and not self._spec.to and self._spec.server_count > 1,
+            wait_s=round(operation.wait_s + program.wait_s - waited_s, 9),
         )
-        if isinstance(client.program, ReadyClient):
+        if isinstance(program, ReadyClient):
             self._recording.unwritten_values += (
                 UnwrittenValue(
-                    client=client.name, began=began, ended=operation.ended, server=server, **value._asdict()
+                    client=client.name,
+                    began=operation.began,
+                    ended=operation.ended,
+                    server=operation.server,
+                    **value._asdict(),
                 )
-                for value in client.program.wrong_values
+                for value in program.wrong_values
             )
-        if isinstance(client.program, PersistentClientProcess) and (
+        if isinstance(program, PersistentClientProcess) and (
             reply.outcome is Known.UNKNOWN or reply.is_unreadable
         ):
-            client.program.discard_after_unclear_reply(said, is_unreadable=reply.is_unreadable)
-        if client.program.problem:
-            self._recording.stopped = self._recording.stopped or client.program.problem
+            program.discard_after_unclear_reply(answer.said, is_unreadable=reply.is_unreadable)
+        if program.problem:
+            self._recording.stopped = self._recording.stopped or program.problem
             self._recording.cannot_be_judged = True
-        operations[place] = self._model.record_outcome(operation, is_refused=reply.is_refusal)
-        return operations[place]
+        return operation, reply.outcome is Known.OK or reply.is_refusal or answer.is_conflict
 
     async def _perform(
         self, client: Client, request: Request, timeout_s: float, phase: Phase
@@ -141,9 +167,14 @@ class OperationRunner:
                 is_unreadable=isinstance(result.error, NotANumber),
                 is_refusal=isinstance(result.error, OtherValue),
             )
-            # The other models can spread one operation over several servers.
-            server = client.program.server_of(result) if self._model.write_replaces else ""
-            return _CommandReply(reply, result.said[:SAID_MAX], server=server)
+            return _CommandReply(
+                reply,
+                result.said[:SAID_MAX],
+                # The other models can spread one operation over several servers.
+                server=client.program.server_of(result) if self._model.write_replaces else "",
+                is_at_follower=isinstance(result.error, NotPrimary),
+                is_conflict=request.function == TRANSACTION and type(result.error) is NoEffect,
+            )
         work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
         return await work(client, request, timeout_s)
 
@@ -154,6 +185,8 @@ class OperationRunner:
             word.replace("{value}", value).replace("{old}", old).replace("{client}", client.name)
             for word in self._commands[function].command_words
         )
+        if server := client.target or self._spec.target:
+            words = (word.replace(SERVER, server) for word in words)
         return tuple(words if key is None else (word.replace("{key}", str(key)) for word in words))
 
     async def _execute_operation_command(

@@ -2,7 +2,7 @@
 
 On virtual time, an operation takes almost no time, but costs real CPU time. A short interval would therefore
 make a seed expensive, and evenly spread operations would still never overlap. So there, a workload
-without `every` makes few operations, in bursts of several clients at once.
+without `every` or `rate` makes few operations, in bursts of several clients at once.
 """
 
 import math
@@ -33,7 +33,7 @@ BACKOFF_S, BACKOFF_S_MAX = 0.5, 3.0
 
 def interval_of_bursts(spec: ScenarioTraffic, scenario: Scenario, seed: int) -> float | None:
     """Return the mean seconds between a client's operations on virtual time; None for the usual pace."""
-    if not spec.model or spec.every is not None:
+    if not spec.model or spec.every is not None or spec.rate is not None:
         return None
     rate = RATES[seed % len(RATES)]
     is_search = any(step.id.startswith(DRAWN_ID_PREFIX) for step in scenario.timeline)

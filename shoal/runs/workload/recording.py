@@ -40,8 +40,14 @@ class WorkloadRecording:
     """Its position in `traffic`."""
     unsent: list[UnsentOperation] = field(default_factory=list)
     """They count in the figures, and are no part of the history."""
+    overhead_s: float | None = None
     notes: dict[str, None] = field(default_factory=dict)
     checkups: list[OperationResult] = field(default_factory=list)
     """The reads after each recovery. They date a loss, and do not affect the verdict."""
     unwritten_values: list[UnwrittenValue] = field(default_factory=list)
     """From all replies to ready clients, also to checkups and to final reads that were repeated."""
+
+    @property
+    def targets(self) -> tuple[str, ...]:
+        """The servers of `to`."""
+        return self.spec.targets

@@ -19,7 +19,8 @@ from shoal.judge.by_model.replicas import ReplicaReadComparison, could_falsely_a
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import FinalState
 from shoal.judge.history import Phase
-from shoal.runs.workload.operations import Client, OperationRunner
+from shoal.runs.workload.client import Client
+from shoal.runs.workload.operations import OperationRunner
 from shoal.runs.workload.recording import WorkloadRecording
 from shoal.scenario.workload_models.base import Request
 from shoal.testbed.interface import Testbed
@@ -36,7 +37,7 @@ type IsIntact = Callable[[float], Awaitable[bool]]
 
 
 class FinalReadRunner:
-    """Does the final reads of a workload after its clients have stopped, with one reader per container."""
+    """Does the final reads of a workload after its clients have stopped, with one reader on each route."""
 
     def __init__(
         self,
@@ -79,7 +80,7 @@ class FinalReadRunner:
                 del self._recording.operations[len(self._history) :]
             began, reason = self._testbed.now(), await unsettled()
             final = await self._read_from_all_containers(self._clients, "final")
-            down = [name for name in final.unanswered if await self._is_container_down(name)]
+            down = [name for name in final.unanswered if await self._is_route_down(name)]
             ending = FinalState(
                 settle_s=self._settle_s, down=tuple(down), unsettled=reason or await unsettled()
             )
@@ -216,11 +217,17 @@ class FinalReadRunner:
             if read.outcome != "ok":
                 return
 
-    async def _is_container_down(self, name: str) -> bool:
-        """Return whether a container is known to be removed, to have exited, or to have lost its host."""
-        if name not in self._docker.containers or self._docker.was_container_host_killed(name):
-            return True
-        try:
-            return not (await self._docker.inspect(name)).state.running
-        except EngineApiError as error:
-            return error.status == HTTPStatus.NOT_FOUND
+    async def _is_route_down(self, name: str) -> bool:
+        if self._recording.spec.fails_over and name not in self._docker.containers:
+            return False  # an alias or an address, of which Shoal cannot tell
+        return await is_container_down(name, self._docker)
+
+
+async def is_container_down(name: str, docker: DockerClient) -> bool:
+    """Return whether a container is known to be removed, to have exited, or to have lost its host."""
+    if name not in docker.containers or docker.was_container_host_killed(name):
+        return True
+    try:
+        return not (await docker.inspect(name)).state.running
+    except EngineApiError as error:
+        return error.status == HTTPStatus.NOT_FOUND

@@ -51,13 +51,22 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     values: tuple[Any, ...] | None = None
     """The whole result, where ``result`` has its size. `--json` leaves it out."""
     server: str = ""
-    """The server that the client has asked, if it has chosen from a list, or asked about a register."""
+    """For the judge: ``target``, or the server that has answered a ready client about a register."""
+    target: str = ""
+    """The server that the client has asked last, if `to` is a list."""
     due: float | None = None
     """When the client wanted to send it, if `rate` has set a time. The judge uses only ``began``."""
     wait_s: float = 0.0
     """How much of its duration was Shoal's own delay. A wait for a free client is not."""
     is_refused: bool = False
     """Whether it has failed because its condition was false, as a compare-and-set can. That is an answer."""
+    is_standby: bool = False
+    """Whether it has only shown that the client's own container is a follower. That is no load."""
+
+    @property
+    def route(self) -> str:
+        """The name of the route on which it has reached the system."""
+        return self.target or self.container
 
     @property
     def has_values(self) -> bool:
@@ -93,7 +102,9 @@ class UnsentOperation(NamedTuple):
 
     due: float
     ended: float
-    """Its timeout, or the end of the workload."""
+    """When its timeout was over."""
+    wait_s: float = 0.0
+    """How much of that time was Shoal's own delay."""
 
 
 class UnavailabilityPeriod(msgspec.Struct, frozen=True, kw_only=True):
@@ -242,6 +253,9 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     targets: tuple[str, ...] = ()
     """The servers of `to`."""
     unsent: tuple[UnsentOperation, ...] = ()
+    overhead_s: float | None = None
+    """How much of each duration can be the start of a command, or the relay through the client's host. It is
+    measured for a workload that has `rate` or `latency`."""
 
     def __repr__(self) -> str:
         return f"<{self.name}, {self.verdict.word}: {self.sentence}>"

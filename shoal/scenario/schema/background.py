@@ -1,9 +1,11 @@
 """Defines what runs beside the timeline: traffic, workloads and watched commands."""
 
+import math
 import random
 from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
+from msgspec.structs import replace
 
 from shoal.databases.catalog import SHELLS, SYSTEMS
 from shoal.databases.record import LOGIN_KEYS, Shell
@@ -21,6 +23,10 @@ SETTLE_S = 30.0
 READY_TRANSACTION_EVERY_S = 0.02
 READY_REGISTERS = 3
 """With several registers, the final reads can tell a replica that has skipped a write from a slow one."""
+CLIENTS_WITH_RATE = 16
+"""The default number of clients that share a `rate`. Three such workloads fit into a run."""
+SERVER = "{server}"
+"""Stands for the server of `to` that a client asks, in the user's own commands."""
 SYSTEM_KEYS = ("consistency", "port", "carry", *LOGIN_KEYS)
 """The keys that only a workload with `system` has."""
 
@@ -38,6 +44,12 @@ class ScenarioClient(Struct, frozen=True, kw_only=True):
     def database_client_preset(self) -> Shell:
         """The built-in settings for this client program, such as psql; empty settings if it is unknown."""
         return SHELLS.get(self.command[0].rpartition("/")[2] if self.command else "", Shell())
+
+    def for_server(self, server: str) -> ScenarioClient:
+        """Return the program with this name in place of `{server}`; unchanged without a name."""
+        if not server:
+            return self
+        return replace(self, command=tuple(word.replace(SERVER, server) for word in self.command))
 
 
 class ScenarioSetup(Struct, frozen=True, kw_only=True):
@@ -75,7 +87,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The container that sends the requests. A workload can have several."""
     to: str | tuple[str, ...] = ""
     """A container, service, name or address. With a list, a client takes the next one after an error. With
-    `system`, it defaults to the server in each client's container."""
+    `system`, it defaults to the server in each client's container. A workload's own commands get it as
+    `{server}`."""
     rate: float | str | None = None
     """The requests a second of the whole entry, such as `200` or `200/s`, in place of `every`. It holds
     through an outage, and the time for which a request waits counts in its latency."""
@@ -116,7 +129,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """Where a ready client creates its table or collection."""
     clients: int | None = None
     """The clients in each container; by default 2, or 5 for list-append. Ready clients of several members of
-    Consul, etcd, NATS, ZooKeeper or an HTTP register default to 1."""
+    Consul, etcd, NATS, ZooKeeper or an HTTP register default to 1. With `rate`, a workload without `client`
+    has 16 in all, and with a list in `to` at least one for each server."""
     readers: int | None = None
     """Further clients in each container that only read, even while writes hang; by default 0."""
     client: tuple[str, ...] | ScenarioClient | None = None
@@ -158,6 +172,33 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     def target(self) -> str:
         """The only server of `to`, or its first; "" if it has none."""
         return self.targets[0] if self.targets else ""
+
+    @property
+    def fails_over(self) -> bool:
+        """Whether `to` names several servers."""
+        return len(self.targets) > 1
+
+    @property
+    def routes(self) -> tuple[str, ...]:
+        """The ways on which a workload reaches its system, each of which can lead to another replica.
+
+        They are named after the servers of a list in `to`, or else after the containers of `from`.
+        """
+        return self.targets if self.fails_over else self.source_containers
+
+    def towards(self, server: str) -> ScenarioTraffic:
+        """Return the entry with this server of its list as the ``target``."""
+        return replace(self, to=(server, *(name for name in self.targets if name != server)))
+
+    @property
+    def server_count(self) -> int:
+        """How many servers a workload's clients ask."""
+        return len(self.targets or self.source_containers)
+
+    @property
+    def has_limits(self) -> bool:
+        """Whether it has `may_lose` or `latency`."""
+        return self.may_lose is not None or bool(self.latency)
 
     @property
     def rate_per_s(self) -> float | None:
@@ -206,7 +247,10 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     @property
     def clients_per_container(self) -> int:
         """The number of clients in each container: `clients`, or its default."""
-        usual = min(MODELS[self.model].clients, max(1, CLIENTS_MAX // max(1, len(self.source_containers))))
+        if self.clients is not None:
+            return self.clients
+        containers = max(1, len(self.source_containers))
+        usual = min(MODELS[self.model].clients, max(1, CLIENTS_MAX // containers))
         has_several_writers = bool(self.system) and not SYSTEMS[self.system].has_one_writer
         if (
             has_several_writers
@@ -214,7 +258,9 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
             and not MODELS[self.model].has_moving_clients
         ):
             usual = 1
-        return usual if self.clients is None else self.clients
+        if self.rate is not None and not self.client:
+            usual = max(usual, CLIENTS_WITH_RATE // containers)
+        return max(usual, math.ceil(len(self.targets) / containers))
 
     @property
     def key_count(self) -> int:

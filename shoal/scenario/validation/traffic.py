@@ -7,7 +7,7 @@ from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.databases.record import LOGIN_KEYS
 from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
-from shoal.scenario.schema.background import SYSTEM_KEYS, ScenarioTraffic
+from shoal.scenario.schema.background import SERVER, SYSTEM_KEYS, ScenarioTraffic
 from shoal.scenario.schema.operations import REQUEST_KEYS
 from shoal.scenario.validation.http_store import http_store_problems
 from shoal.scenario.workload_models.table import (
@@ -125,14 +125,11 @@ def _loss_and_latency_limit_problems(spec: ScenarioTraffic) -> Iterator[tuple[tu
 def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     model = MODELS[spec.model]
     for key, is_set in (
-        ("to", spec.to and not spec.system),
         ("kind", spec.kind != "ping"),
-        ("may_lose", spec.may_lose is not None),
-        ("latency", bool(spec.latency)),
         *((key, True) for key in spec.http_request.explicit_option_names),
     ):
         if is_set:
-            yield (key,), f'"{key}" means nothing in a workload: its commands say what to ask, and whom'
+            yield (key,), f'"{key}" means nothing in a workload: its commands say what to ask'
     if not spec.source_containers or len(set(spec.source_containers)) < len(spec.source_containers):
         yield ("from",), "name each container that runs the commands once"
     if not 1 <= spec.client_count <= CLIENTS_MAX:
@@ -145,8 +142,10 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
             "write a share below 1, such as 0.2" if model.read else f"a {spec.model} has no reads",
         )
     yield from _workload_option_problems(spec)
+    yield from _loss_and_latency_limit_problems(spec)
     if spec.system:
         return
+    yield from _own_server_problems(spec)
     needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
     for function in FUNCTIONS:
         if getattr(spec, function) is not None and function not in model.functions | model.optional:
@@ -156,6 +155,21 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
             yield from (((function,), reason) for reason in _command_problems(spec, function))
         elif function in model.functions:
             yield (), f'"{function}" is missing here: {needs}'
+
+
+def _own_server_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield the errors of `to` in a workload that has commands of its own."""
+    if not spec.to:
+        return
+    model, client = MODELS[spec.model], spec.client_spec
+    if not (client and any(SERVER in word for word in client.command)):
+        for function in filter(spec.has_command, model.functions):
+            if not any(SERVER in word for word in spec.command_of(function).command_words):
+                place = "the command of client" if client else "one of its arguments"
+                yield (function,), f'{function} would not ask the server of "to": write "{SERVER}" in {place}'
+    if spec.fails_over and spec.has_command("begin"):
+        reason = "Shoal cannot tell a conflict of your transactions from a server that is no primary"
+        yield ("to",), f"{reason}: name one server, or use a ready client"
 
 
 def _workload_option_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:

@@ -52,6 +52,8 @@ class WorkloadModel:
     """Whether a write hides the earlier writes of its key."""
     has_moving_clients: ClassVar[bool] = False
     """Whether a client that has a token to carry goes from replica to replica."""
+    has_sessions: ClassVar[bool] = False
+    """Whether the judge can hold a client's earlier operations against its later ones."""
     has_checkups: ClassVar[bool] = False
     """Whether one read returns all writes, so that a read after each recovery can date a loss."""
     prints_counts: ClassVar[bool] = False

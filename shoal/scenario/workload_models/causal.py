@@ -23,6 +23,7 @@ class CausalModel(WorkloadModel):
 
     name, functions = "causal", {"write": "write", "read": "value"}
     keys, write_replaces, allows_readers, has_moving_clients = 3, True, True, True
+    has_sessions = True
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -78,17 +79,17 @@ class CausalModel(WorkloadModel):
         for operation in operations:
             if operation.kind == "read" and token_from.get(operation.client) not in (
                 None,
-                operation.container,
+                operation.route,
             ):
                 moved_reads.append(operation)
             if operation.outcome == "ok" and (operation.kind == "write" or operation.result is not None):
-                token_from[operation.client] = operation.container
+                token_from[operation.client] = operation.route
         if not moved_reads or any(read.outcome == "ok" for read in moved_reads):
             return []
         last = moved_reads[-1]
         return [
             f"none of {len(moved_reads):,} reads with the token of another replica has succeeded; "
-            f'the last, at {last.container}, said "{last.said}"'
+            f'the last, at {last.route}, said "{last.said}"'
         ]
 
     def _add_key(self) -> None:

@@ -19,6 +19,7 @@ class ListAppendModel(WorkloadModel):
     name, functions = "list-append", {"append": "write", "read": "values"}
     optional = {"begin": "write", "commit": "write", "rollback": "write"}
     keys, clients, prints_counts, judges_isolation = 5, 5, True, True
+    has_sessions = True
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)

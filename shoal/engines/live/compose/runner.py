@@ -162,7 +162,7 @@ class ComposeProjectRunner:
         ready = [traffic for traffic in scenario.traffic if traffic.system]
         if scenario.setup or not ready:
             return self.build_and_start_services
-        servers = {name for traffic in ready if not traffic.to for name in traffic.source_containers}
+        servers = {name for traffic in ready if len(traffic.targets) != 1 for name in traffic.routes}
         excused = () if isinstance(scenario.may_stay_down, bool) else scenario.may_stay_down
         return partial(self._start_for_ready_clients, servers, excused)
 

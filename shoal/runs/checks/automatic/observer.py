@@ -237,7 +237,7 @@ class ProgramObserver:
         for workload in self.traffic.workloads:
             for operation in workload.recording_so_far.operations:
                 if operation.outcome == "ok":
-                    times.setdefault(("", operation.container), []).append(operation.ended)
+                    times.setdefault(("", operation.route), []).append(operation.ended)
         for (source, target), moments in times.items():
             yield Successes(source, target, moments)
         for step, done in steps:

@@ -110,7 +110,9 @@ class TrafficCheck:
 
     @cached_property
     def _servers(self) -> frozenset[str]:
-        """The programs that answer. For a workload, its own containers stand for them."""
+        """The programs that answer. For a workload without a list in `to`, its own containers do."""
+        if self.spec.model and self.spec.fails_over and self.operation != "reads":
+            return self.facts.programs_named(*self.spec.targets) or self._senders
         if self.spec.model:
             return self._senders
         programs, contacts = self.facts.programs, self.facts.contacts
@@ -242,17 +244,18 @@ class TrafficCheck:
 
 
 def checks_of_reads(writes: TrafficCheck, operations: Sequence[OperationResult]) -> Iterator[TrafficCheck]:
-    """Yield the check of a workload's reads for each container in which the workload has worked.
+    """Yield the check of a workload's reads for each route on which the workload has worked.
 
     A command that no container can run, or whose output is unreadable, leaves the workload itself unchecked.
     """
     if not any(operation.kind == "read" and operation.outcome == "ok" for operation in operations):
         return
-    for name in writes.sources:
+    names = writes.sources
+    if writes.spec.fails_over:
+        names = [name for name in writes.spec.targets if name in writes.facts.programs]
+    for name in names:
         own = [
-            operation
-            for operation in operations
-            if operation.container == name and operation.phase != "first"
+            operation for operation in operations if operation.route == name and operation.phase != "first"
         ]
         reads = [operation for operation in own if operation.kind == "read"]
         evidence = reads if any(read.outcome == "ok" for read in reads) else own

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from shoal.runs.workload.client import Client
 from shoal.runs.workload.moving import MovingClient, MovingClients
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload_models.causal import CausalModel
@@ -18,11 +19,11 @@ def test_a_store_is_undecided_only_if_it_never_serves_a_foreign_token(seed, lag,
     """A token names a replica and a time. Other replicas accept it ``lag`` operations later."""
     model, rng = CausalModel(random.Random(seed), keys=3), random.Random(seed)
 
-    def connect(_: str) -> SimpleNamespace:
-        return SimpleNamespace(token=None, first_token=None, close=lambda: None)
+    def create(name: str, replica: str) -> Client:
+        return Client(name, replica, {"": SimpleNamespace(token=None, first_token=None, close=lambda: None)})
 
-    shared = MovingClients(model, REPLICAS, connect, rng)
-    clients, history = [MovingClient(home, shared) for home in REPLICAS * 2], []
+    shared = MovingClients(model, REPLICAS, rng)
+    clients, history = [MovingClient(home, shared, create) for home in REPLICAS * 2], []
     for now in range(240):
         moving = clients[now % len(clients)]
         client, request = moving.client, moving.choose_request()
