@@ -30,10 +30,10 @@ def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
     """Yield an outcome for each finished `traffic` entry that has `may_lose` or `latency`."""
     for traffic in run.traffic.finished:
         spec, verdict = traffic.spec, Verdict()
-        # The run has logged it at once if more requests failed than a fixed number allows.
+        # Except for a workload, the run has logged it at once if more failed than a fixed number allows.
         if isinstance(spec.may_lose, int) and traffic.lost <= spec.may_lose < traffic.lost + traffic.unsent:
             verdict = Verdict(undecided=(describe_unsent_requests(spec.name, traffic.unsent),))
-        if isinstance(spec.may_lose, str) or spec.latency:
+        if isinstance(spec.may_lose, str) or spec.latency or spec.model:
             verdict += judge_error_rate_and_latency(traffic, run.parties)
         yield Claim(KEEPS_LIMITS, spec.name).judged(verdict)
 
@@ -44,6 +44,9 @@ def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckO
         return outcome
     specs = {number: spec for number, spec in enumerate(run.scenario.traffic) if spec.name == outcome.subject}
     samples = [sample for sample in run.traffic.samples if sample.traffic in specs]
+    for done in run.traffic.finished:
+        if done.spec.model and done.spec.name == outcome.subject:
+            samples += done.samples
     allowed = min((_allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
     if not run.scenario.accept:  # one finding is enough then
         allowed = math.inf
@@ -90,6 +93,8 @@ def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: Failu
         return _undecided_verdict(traffic, "no request was sent: let the run last longer")
     if isinstance(spec.may_lose, str):
         verdict += _check_error_rate(traffic, Fraction(spec.may_lose.removesuffix("%").strip()), parties)
+    elif spec.model and spec.may_lose is not None:
+        verdict += _check_error_rate(traffic, Fraction(100 * spec.may_lose, len(traffic.samples)), parties)
     for name, limit_s in spec.latency.items():
         verdict += _check_latency(traffic, name, limit_s, parties)
     return verdict

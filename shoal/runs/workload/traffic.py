@@ -13,11 +13,13 @@ from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.runs.faults.record import FaultHistory
 from shoal.runs.workload.clients import WorkloadRunner
+from shoal.runs.workload.recording import WorkloadRecording
 from shoal.runs.workload.request_sender import RequestSender
 from shoal.runs.workload.settling import IsIntact, Unsettled
 from shoal.runs.workload.store_tracker import StoreObserver
 from shoal.scenario.results.samples import Sample, Samples
 from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
+from shoal.scenario.results.workload_samples import samples_of_workload
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.values import Seconds
@@ -61,6 +63,17 @@ class FinishedTrafficSamples(NamedTuple):
     """How many requests have failed, including those that ``samples`` lacks."""
     waits_s: Sequence[float] = ()
     """How long after its time each request began, sorted. Shoal is about as late in noticing an answer."""
+
+
+def _finished_workload(recording: WorkloadRecording) -> FinishedTrafficSamples:
+    samples = samples_of_workload(recording)
+    return FinishedTrafficSamples(
+        recording.spec,
+        samples,
+        overhead_s=recording.overhead_s or 0.0,
+        lost=len(samples.failed()),
+        waits_s=sorted(samples.column("wait_s")),
+    )
 
 
 class LatestSuccessTracker:
@@ -116,6 +129,8 @@ class BackgroundTrafficRunner:
         """The unfinished traffic with `may_lose` or `latency`."""
         self._senders: dict[int, RequestSender] = {}
         self._waits_s: dict[int, list[float]] = {}
+        self._with_samples: set[WorkloadRunner] = set()
+        """The workloads that ``finished`` has."""
         self._sending: dict[int, ScenarioTraffic] = {}
 
     def start(
@@ -216,6 +231,10 @@ class BackgroundTrafficRunner:
             )
         )
         await self.stores.look()
+        for workload in self.workloads:
+            if workload.is_finished and workload.spec.has_limits and workload not in self._with_samples:
+                self._with_samples.add(workload)
+                self.finished.append(_finished_workload(workload.recording_so_far))
         for number, spec in [*self._limited.items()]:
             while self._open[number]:
                 await asyncio.wait([next(iter(self._open[number]))])

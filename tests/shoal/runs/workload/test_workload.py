@@ -309,7 +309,7 @@ def test_hanging_commands_do_not_pile_up():
         ('from: aa, model: counter, add: [x], read: ["{value}"]', "read has no {value}"),
         ("from: aa, model: counter, add: [x]", '"read" is missing'),
         ("from: aa, model: counter, add: [x], read: [x], write: [x]", '"write" means nothing here'),
-        ("from: aa, model: counter, add: [x], read: [x], may_lose: 0", "means nothing in a workload"),
+        ("from: aa, model: counter, add: [x], read: [x], status: 200", "means nothing in a workload"),
         ("from: aa, model: counter, add: [x], read: [x], clients: 0", "1 to 48 clients"),
         ("from: aa, model: counter, add: {command: [x], ok: (}, read: [x]", "is invalid"),
         ("from: aa, model: counter, add: {command: [x], faild: a}, read: [x]", 'did you mean "failed"'),
