@@ -1,5 +1,6 @@
 """Builds the data for a run's HTML report: its summary, plots and timeline. web/page/run.js renders it."""
 
+from collections.abc import Iterator
 from typing import Any
 
 from msgspec.structs import replace
@@ -8,7 +9,7 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.report import sequence_diagram
 from shoal.report.summary import summary, undecided_reasons
 from shoal.report.system_under_test import duplicated_writes, system_report_data, traffic_plots
-from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_table_rows
+from shoal.report.traffic_table import HEADS, describe_missed_rate, describe_timing, traffic_table_rows
 from shoal.runs.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
@@ -16,6 +17,7 @@ from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+lazy from shoal.report.request_series import changes_of_outcome, over_time_data
 
 STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
 FAULTS_MAX = 200
@@ -52,16 +54,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "plots": [] if system else [*traffic_plots(scenario, result)],
             "undecided": undecided_reasons(verdict),
             "moments": [_times_related_to_finding(finding, result) for finding in verdict.findings],
-            "traffic": [
-                {
-                    "name": traffic.name,
-                    "missed_rate": describe_missed_rate(traffic),
-                    "heads": HEADS,
-                    "rows": [*traffic_table_rows(traffic, FAULTS_MAX)],
-                    "is_cut": len(traffic.faults) > FAULTS_MAX,
-                }
-                for traffic in result.traffic
-            ],
+            "traffic": [*_traffic_figures(result)],
             "lanes": _timeline_lanes(scenario, result),
             "forks": [
                 {"step": number + 1, "what": describe_step(scenario.timeline[number]), "until": until}
@@ -69,6 +62,22 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             ],
         },
     }
+
+
+def _traffic_figures(result: Result) -> Iterator[dict[str, Any]]:
+    """Yield the table of each entry of `traffic`, and its rate and percentiles over time."""
+    for traffic, source in zip(result.traffic, result.sources(), strict=True):
+        yield {
+            "name": traffic.name,
+            "missed_rate": describe_missed_rate(traffic),
+            "timing": describe_timing(traffic),
+            "heads": HEADS,
+            "rows": [*traffic_table_rows(traffic, FAULTS_MAX)],
+            "is_cut": len(traffic.faults) > FAULTS_MAX,
+            "over_time": over_time_data(
+                source.requests, min((each.at for each in traffic.faults), default=0.0)
+            ),
+        }
 
 
 def _times_related_to_finding(finding: Finding, result: Result) -> list[tuple[float, str]]:
@@ -92,12 +101,7 @@ def _timeline_lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[
     Each of the scenario's `traffic` entries, watch commands and Compose services gets a row, which lists its
     state changes as (time, ok, text). ``ok`` is None if a watch command was slow rather than failing.
     """
-    names = [f"{spec.kind} {spec.source} → {spec.http_request}" for spec in scenario.traffic]
     changes: list[tuple[float, str, bool | None, str]] = [
-        (sample.at, names[sample.traffic], sample.ok, "answered" if sample.ok else sample.said)
-        for sample in result.samples
-    ]
-    changes += [
         (answer.at, answer.subject, None if answer.is_slow else answer.ok, answer.said)
         for answer in result.answers
     ]
@@ -113,9 +117,16 @@ def _timeline_lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[
         lane = lanes.setdefault(name, [])
         if not lane or lane[-1][1:] != (ok, said):
             lane.append((at, ok, said))
-    for lane in lanes.values():
+    counts = {name: len(lane) for name, lane in lanes.items()}
+    for source in result.sources():
+        spec = scenario.traffic[source.position]
+        if not spec.model:
+            name = f"{spec.kind} {spec.source} → {spec.http_request}"
+            name += f" ({source.position + 1})" if name in lanes else ""
+            shown, counts[name] = changes_of_outcome(source, BARS_MAX + 1)
+            lanes[name] = [*shown]
+    for name, lane in lanes.items():
         if len(lane) > BARS_MAX:
-            lane[BARS_MAX:] = [
-                (lane[BARS_MAX][0], False, f"{len(lane) - BARS_MAX} more changes are not shown")
-            ]
+            left_out = f"{counts[name] - BARS_MAX} more changes are not shown"
+            lane[BARS_MAX:] = [(lane[BARS_MAX][0], False, left_out)]
     return lanes

@@ -1,7 +1,7 @@
 """Builds the HTML report's data about the system under test: its headline, faults and latency plots.
 
 web/page/system.js renders the data. Times are in seconds since the start of the scenario's timeline. The
-plots include every operation in the run's result, without sampling.
+plots include every operation of a workload. Of very many requests, a dot stands for several.
 """
 
 from collections import Counter
@@ -22,6 +22,7 @@ from shoal.scenario.results.workload_result import KINDS, OperationResult, Workl
 from shoal.scenario.schema import model
 from shoal.scenario.schema.roles import PRIMARY, listed_candidates
 from shoal.scenario.workload_models.base import TRANSACTION
+lazy from shoal.report.request_series import dots_of
 
 type Mark = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
 type Point = tuple[float, float | None, Mark, str, str, str]
@@ -49,7 +50,7 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
         ["Requests may fail during a fault, unless `may_lose` limits them."] if has_unjudged_errors else []
     )
     return {
-        "sentence": _report_headline(result),
+        "sentence": _report_headline(scenario, result),
         "has_unjudged_errors": has_unjudged_errors,
         "faults": [*_fault_time_spans(result)],
         "plots": [*plots, *traffic_plots(scenario, result)],
@@ -67,7 +68,7 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
     }
 
 
-def _report_headline(result: Result) -> str:
+def _report_headline(scenario: model.Scenario, result: Result) -> str:
     """Return the sentence at the top of a run's HTML report.
 
     For a failed run, it describes the failure. For other runs with `traffic` entries, it starts with the
@@ -76,9 +77,10 @@ def _report_headline(result: Result) -> str:
     if result.failures:
         return result.headline or result.failures[0].sentence.partition("\n")[0]
     sentence = result.headline or "no check has failed"
-    if not result.traffic:
+    requested = [traffic for traffic in result.traffic if not scenario.traffic[traffic.traffic].model]
+    if not requested:
         return sentence
-    worst = max(result.traffic, key=lambda traffic: traffic.total.error_rate)
+    worst = max(requested, key=lambda traffic: traffic.total.error_rate)
     total, which = worst.total, f" of {worst.name}" if result.traffic[1:] else ""
     errors = f"{total.failed:,} of {total.requests:,} requests{which} failed"
     error_rate = format_percentage(total.failed, total.requests)
@@ -89,6 +91,7 @@ def _has_errors_but_no_error_budget(scenario: model.Scenario, result: Result) ->
     return any(
         traffic.total.failed and scenario.traffic[traffic.traffic].may_lose is None
         for traffic in result.traffic
+        if not scenario.traffic[traffic.traffic].model
     )
 
 
@@ -222,18 +225,15 @@ def _format_value(before: str, value: object) -> str:
 
 def traffic_plots(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
     """Yield the data of a latency plot for each `traffic` entry."""
-    for number, traffic in enumerate(scenario.traffic):
+    for source in result.sources():
+        spec = scenario.traffic[source.position]
+        if spec.model:
+            continue
+        dots, count = dots_of(source), len(source.requests.at)
+        is_thinned = len(dots) < count
         points = [
-            (
-                sample.at,
-                sample.took_s,
-                "ok" if sample.ok else "failed",
-                traffic.source,
-                traffic.kind,
-                sample.said,
-            )
-            for sample in result.samples
-            if sample.traffic == number
+            (at, took_s, "ok" if ok else "failed", spec.source, spec.kind, said, *[weight] * is_thinned)
+            for at, took_s, ok, said, weight in dots
         ]
-        if points:
-            yield {"title": traffic.name, "noun": "request", "points": points, "silences": None}
+        title = f"{spec.name} ({len(dots):,} dots stand for {count:,} requests)" if is_thinned else spec.name
+        yield {"title": title, "noun": "request", "points": points, "silences": None}

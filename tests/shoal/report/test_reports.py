@@ -28,6 +28,7 @@ from shoal.scenario.results.result import (
     WatchAnswer,
 )
 from shoal.scenario.schema.model import Scenario
+from tests.support.measured import result_of
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import scenario as planted
 
@@ -226,17 +227,18 @@ def test_a_large_run_makes_a_page_of_bounded_size() -> None:
     wishes = "nodes: 200\nnetworks: {app: {}}\ncontainers: {a: {on: node-1, network: app}}\n"
     traffic = "traffic: [{from: a, to: a, every: 1ms}]\n"
     scenario = parse(f"title: large\n{wishes}{traffic}timeline:\n{loss * 300}")
-    samples = tuple(Sample(traffic=0, at=n / 1000, took_s=0.0, ok=bool(n % 2)) for n in range(50_000))
+    samples = tuple(Sample(traffic=0, at=n / 1000, took_s=0.0, ok=bool(n % 2)) for n in range(150_000))
     steps = tuple(
         StepResult(number=n, kind="loss", what="lossy", began=1.0, ended=1.0)
         for n in range(len(scenario.timeline))
     )
-    result = Result(title="large", world="simulated", seed=0, lasted_s=50.0, steps=steps, samples=samples)
+    result = result_of(samples, world="simulated", lasted_s=50.0, steps=steps)
     text = shown(scenario, result)
     (plot,) = json.loads(text)["run"]["plots"]
-    assert len(plot["points"]) == len(samples), "a plot has every request, whose number a run limits"
+    assert (len(plot["points"]), sum(point[6] for point in plot["points"])) == (50_000, 150_000)
+    assert "50,000 dots stand for 150,000 requests" in plot["title"]
     assert len(text) - len(json.dumps(plot, separators=(",", ":"))) < 200_000
-    assert "49600 more changes are not shown" in text
+    assert "149600 more changes are not shown" in text
 
 
 @pytest.mark.slow
