@@ -146,7 +146,7 @@ class ContainerExecManager:
         container, main = self._running_container(record.container)
         size = console_size if any(console_size) else record.spec.console_size
         spec = msgspec.structs.replace(record.spec, console_size=size)
-        console = self._consoles[identity] = Console(self._clock)
+        console = self._consoles[identity] = Console(self._clock, keeps_log=False)
         reader = console.attach_reader(DockerAttachOptions(stream=True, stdout=True, stderr=True))
         reader.backlog_bytes_max = LOG_BYTES_MAX  # on virtual time, all output can arrive at once
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)

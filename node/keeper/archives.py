@@ -147,11 +147,12 @@ def stat_path(path: str) -> tuple[str, int, int, float, str] | None:
     return os.path.basename(path.rstrip("/")) or "/", status.st_size, status.st_mode, status.st_mtime, target
 
 
-def pack(path: str, archive: IO[bytes]) -> None:
+def pack(path: str, archive: IO[bytes], since_s: float = 0.0) -> None:
     """Write the file or directory tree at ``path`` to a tar archive, for `docker cp`.
 
     Entry names begin with the last component of ``path``, even if that is "." or "/". An empty path is for
-    `docker export`: it packs all files, with relative names and without the contents of mounts.
+    `docker export`: it packs all files, with relative names and without the contents of mounts. With
+    ``since_s``, it packs only what was modified after that Unix time.
     """
     import tarfile
 
@@ -169,6 +170,8 @@ def pack(path: str, archive: IO[bytes]) -> None:
         for source in itertools.chain([top], below):
             inside = (name or ".") if source == top else os.path.join(name, os.path.relpath(source, top))
             with contextlib.suppress(FileNotFoundError):  # it was removed meanwhile
+                if since_s and os.lstat(source).st_mtime < since_s:
+                    continue
                 tar.add(
                     source, inside, recursive=False, filter=restore_leading_slash if name == "/" else None
                 )

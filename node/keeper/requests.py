@@ -168,7 +168,13 @@ class FileRequestHandlers:
         self._programs.run_in_child(work, reply)
 
     def archive(
-        self, reply: ReplySender[None], path: str, packs: bool, root: ContainerRootfsSpec, user: str = ""
+        self,
+        reply: ReplySender[None],
+        path: str,
+        packs: bool,
+        root: ContainerRootfsSpec,
+        user: str = "",
+        since_s: float = 0.0,
     ) -> None:
         """Copy files out of or into a container, as a tar stream on the pipe that came with the request.
 
@@ -182,7 +188,7 @@ class FileRequestHandlers:
             archives.enter_container_root(**root)
             with os.fdopen(reply.received_fds[0], "wb" if packs else "rb") as pipe:
                 if packs:
-                    archives.pack(path, pipe)
+                    archives.pack(path, pipe, since_s)
                 else:
                     archives.unpack(path, pipe, user)
 

@@ -13,6 +13,8 @@ DATA_LABEL = "shoal.data"
 VOLUMES_LABEL = "shoal.volumes"
 """The label of a container whose other volumes are watched too, where that is possible: the anonymous ones,
 and the named ones that it lists, with ":" between them."""
+OUT_LABEL, OUT_FOLDER = "shoal.out", "/out"
+"""A container with this label gets this folder for its results, unless its image or a mount has one."""
 KEPT = "_kept"
 """The folder beside the clusters that has the private copies of mounts. No cluster can have this name."""
 

@@ -17,7 +17,7 @@ from ..errors import InvalidParameter, NotFound
 from ..interfaces import Clock
 from ..model.access import is_path_in_folders
 from ..model.container import ContainerRecord
-from ..model.mount import VolumeRecord
+from ..model.mount import OUT_FOLDER, VolumeRecord
 from ..model.processes import UnwatchedFiles
 from ..model.times import parse_rfc3339
 from ..runtime.runtime import Change, PathStat
@@ -75,6 +75,10 @@ class InMemoryContainerFileSystem(InMemoryFileSystem):
 
     async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes]:
         yield self._build_tar(path)
+
+    async def stream_out_folder(self) -> AsyncGenerator[bytes]:
+        if self.list_recursively(OUT_FOLDER):
+            yield self._build_tar(f"{OUT_FOLDER}/.")
 
     def _build_tar(self, path: str) -> bytes:
         name, path = _base_name(path), _normalize_path(path)

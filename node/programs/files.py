@@ -144,12 +144,13 @@ class InMemoryFileSystem:
     def list_recursively(self, path: str) -> list[str]:
         """Return all paths under a directory, recursively, sorted."""
         known = {*self._image, *self.given, *self.private, *self._changes} - {"/"}
+        inside = path.rstrip("/") + "/"
         known |= {
             mount.destination + inner_path
             for mount in self._mounts
+            if inside.startswith(f"{mount.destination}/") or mount.destination.startswith(inside)
             for inner_path in mount.files.list_recursively("/")
         }
-        inside = path.rstrip("/") + "/"
         return sorted(
             candidate
             for candidate in known

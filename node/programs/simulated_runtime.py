@@ -18,7 +18,7 @@ from ..interfaces import Clock
 from ..model import times
 from ..model.container import IMPOSSIBLE_PIDS, ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.gaps import Gap
-from ..model.mount import MountPoint
+from ..model.mount import OUT_FOLDER, OUT_LABEL, MountPoint
 from ..model.output import STDERR, STDOUT
 from ..model.processes import ContainerProcesses
 from ..runtime import capabilities, users
@@ -33,7 +33,7 @@ from ..tasks import start_task
 from . import applets, host_config
 from .alternatives import advice_for_missing_stub
 from .archive import InMemoryContainerFileSystem, InMemoryVolumeStorage
-from .files import InMemoryFileSystem
+from .files import DIRECTORIES, InMemoryFileSystem
 from .pausing import PausableCoroutine
 from .process import IGNORED_BY_DEFAULT, Process, Program, SharedStubContainerState, SignalHandlers
 from .streams import BrokenPipe, Pipe, ProgramOutputStream
@@ -295,7 +295,9 @@ class SimulatedRuntime:
         """Return a new file system with the image's files and the container's mounts."""
         release = {"/etc/os-release": image.os_release}
         given = {"/etc/passwd": users.USERS, "/etc/group": users.GROUPS, **release}
-        files = InMemoryContainerFileSystem(given, times.parse_rfc3339(container.created), self._clock.wall)
+        folders = (*DIRECTORIES, OUT_FOLDER) if OUT_LABEL in container.spec.labels else DIRECTORIES
+        created_s = times.parse_rfc3339(container.created)
+        files = InMemoryContainerFileSystem(given, created_s, self._clock.wall, folders)
         files.mount(container.mounts, self.file_system_for_mount)
         return files
 

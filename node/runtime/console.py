@@ -142,8 +142,8 @@ class Console:
     The console of a container's main program is kept when the container restarts.
     """
 
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
+    def __init__(self, clock: Clock, *, keeps_log: bool = True) -> None:
+        self._clock, self._keeps_log = clock, keeps_log
         self._log: deque[Output] = deque()
         self._log_bytes = 0
         self.forgotten = 0
@@ -178,6 +178,8 @@ class Console:
             reader.enqueue_output(Output(stream, data, now))
         for tap in self.taps:
             tap(stream, data)
+        if not self._keeps_log:
+            return
         pending = self._parts.pop(stream, b"") + data
         begin = 0
         while begin < len(pending):

@@ -88,6 +88,9 @@ class ContainerFileSystem(PersistableFiles, Protocol):
         ``path`` archives the whole file system, with relative names.
         """
 
+    def stream_out_folder(self) -> AsyncGenerator[bytes]:
+        """Yield a tar archive of what the container has written to /out; no bytes if there is nothing."""
+
     async def extract_archive(self, path: str, archive: AsyncIterator[bytes], user: str = "") -> None:
         """Extract a tar archive into a directory. Raises InvalidParameter, NotFound.
 

@@ -9,6 +9,7 @@ from urllib.parse import quote
 import msgspec
 
 from shoal.node.model.visible import escape_control_characters
+from shoal.report.run_files import write_run_files
 from shoal.report.summary import format_timed_event, summary
 from shoal.runs.kept_histories import export_for_jepsen
 from shoal.scenario.results.result import Result
@@ -51,6 +52,8 @@ def write_run_folder(
     for name, lines in logs.items():
         lines.extend(f"shoal: {gap}" for gap in printed.log_gaps_of([name]))
     write_logs(folder, logs)
+    if remarks := [*write_run_files(folder, result.files)]:
+        write_lines(folder / "files.txt", remarks)
 
 
 def write_verdict(folder: Path, text: Iterable[str], fields: Mapping[str, Any]) -> None:

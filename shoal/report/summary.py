@@ -17,6 +17,7 @@ from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
 from shoal.scenario.results.outcomes import outcome_summary_lines
+from shoal.scenario.results.printed_figures import format_figure
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, ServiceResult
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
@@ -95,6 +96,7 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     for workload in result.workloads:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
     yield from _traffic_lines(scenario, result)
+    yield from (f"{name} = {format_figure(value)}" for name, value in result.figures.items())
     yield from map(describe_service_outages, result.services)
     yield from _watch_history_lines(result)
     for both in result.rivals[:OUTAGES_SHOWN]:

@@ -56,6 +56,7 @@ async def deploy(
     scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None
 ) -> DeploymentResult:
     """Create the networks, containers and services, run `setup`, and prepare the ready clients."""
+    docker.gives_out_folders = True
     try:
         await set_up(scenario, testbed, docker, project)
         await SwarmRecoveryCheck(testbed, docker).wait_for_propagation()

@@ -1,9 +1,10 @@
 """Runs the command of an `exec` step, and compares its result with what the step expects."""
 
+import itertools
 import json
+import math
 import re
 import signal
-from collections.abc import Mapping
 from dataclasses import replace
 from decimal import Decimal
 
@@ -19,75 +20,130 @@ from shoal.docker.deployment.commands import (
     output_tail,
 )
 from shoal.docker.deployment.tracker import DockerClient
-from shoal.node.api.frames import demultiplex_text
 from shoal.node.runtime.console import LOST
 from shoal.runs.checks.expectations import RETRY_S
 from shoal.runs.faults.record import FaultHistory
 from shoal.runs.local_command import LocalCommands
+from shoal.runs.step_outputs import StepOutputs
 from shoal.runs.whole_words import contains_whole
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
+from shoal.scenario.results.printed_figures import NoFigure, find_figure
+from shoal.scenario.results.run_files import new_quota
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import Outcome, StepFailed, Testbed, command_failure
 from shoal.testbed.last_error import last_error
 
 QUOTED_MAX = 200
+GENERATOR_S = 600.0
+"""The default timeout of a command with `figures`, which is meant to run for long."""
+AFTER_TIMELINE_S = 30.0
+"""By default, a command in the background may outlast the timeline by at least this time."""
+NO_FIGURE = FailureFacts("no figure", is_unknown=True)
+LOST_OUTPUT = FailureFacts("lost output", is_unknown=True)
 KILLED_CODES = (-1, 128 + signal.SIGKILL)
 """The exit codes of a command whose container or host ended while the command was running."""
 _NUMBER = re.compile(r"(?<![\w.])-?\d{1,30}(?:\.\d{1,30})?(?!\w)")
 
 
-async def run_exec_step(
-    step: model.ExecStep,
-    testbed: Testbed,
-    docker: DockerClient,
-    faults: FaultHistory,
-    local: LocalCommands,
-    *,
-    variables: Mapping[str, str],
-) -> str:
-    """Run the command of an `exec` step, and return the end of its output.
+class ExecStepRunner:
+    """Runs the `exec` steps of one run, and collects their figures."""
 
-    With `within`, a wrong result is retried. Raises StepFailed if it stays wrong, unless the step has
-    `may_fail`. ``variables`` are added to the command's environment.
-    """
-    began = testbed.now()
-    deadline, placed = began + step.within, docker.containers.get(step.container)
-    was_expected = placed is not None and placed.expected
-    while True:
-        received, limit_s = bytearray(), _attempt_timeout_s(step, deadline - testbed.now())
+    def __init__(self, testbed: Testbed, docker: DockerClient, faults: FaultHistory) -> None:
+        self._testbed, self._docker, self._faults = testbed, docker, faults
+        self.local_commands = LocalCommands()
+        self.variables: dict[str, str] = {}
+        """Environment variables for the commands of all steps."""
+        self.figures: dict[str, float] = {}
+        self.outputs: StepOutputs | None = None
+        """Keeps the whole output of each step, if the run saves files."""
+        self.timeline_s = 0.0
+        """When the timeline is planned to end."""
+
+    async def run(self, number: int, step: model.ExecStep) -> str:
+        """Run the command of a step, and return the end of its output.
+
+        With `within`, a wrong result is retried. Raises StepFailed if it stays wrong, unless the step has
+        `may_fail`, and also if the output lacks a figure.
+        """
+        testbed, began = self._testbed, self._testbed.now()
+        deadline, placed = began + step.within, self._docker.containers.get(step.container)
+        was_expected = placed is not None and placed.expected
+        while True:
+            output = self.outputs.begin_attempt(number, step) if self.outputs else CommandOutput(new_quota())
+            limit_s = self._attempt_timeout_s(step, deadline - testbed.now())
+            outcome = await self._attempt(step, limit_s, output)
+            if self.outputs and outcome.code >= 0:
+                self.outputs.record_exit(number)
+            failure = _failure_of(step, outcome, output, limit_s)
+            if failure is None or testbed.now() + RETRY_S > deadline:
+                break
+            await testbed.sleep_until(testbed.now() + RETRY_S)
+        text = output.recent_text() if outcome.code < 0 else outcome.text
+        if not text and not outcome.is_late:
+            text = outcome.text
+        said = _output_tail_with_failed_tests(text) if failure else output_tail(text)
+        was_killed = outcome.code in KILLED_CODES and not outcome.is_late
+        if failure and was_killed and step.background and not step.within and placed is not None:
+            cause = _describe_killing_fault(step.container, placed.node, self._faults, began)
+            is_expected = placed.expected and step.container in self._docker.containers
+            if not cause and was_expected and not is_expected:
+                cause = "a later step"
+            if cause:
+                problem = f"{cause} ended the command, {NO_RESULT}: run it in a container that stays up"
+                failure = StepFailed(problem, FailureFacts("ended by a step", is_unknown=True))
+        if failure and not step.may_fail:
+            raise StepFailed(str(failure), failure.facts, said)
+        if step.figures and failure and (was_killed or outcome.is_late):  # its last numbers are no summary
+            raise StepFailed(f"it has no figures, because {failure}", NO_FIGURE, said)
+        self._read_figures(step, output, said)
+        return said
+
+    def _attempt_timeout_s(self, step: model.ExecStep, left_s: float) -> float:
+        """Return the timeout for one attempt at a step, when ``left_s`` seconds remain for retries."""
+        if step.timeout is not None:
+            return step.timeout
+        if step.within:
+            return max(RETRY_S, left_s) + TIMEOUT_S
+        limit_s = GENERATOR_S if step.figures else COMMAND_S
+        if step.background:
+            return max(limit_s, math.ceil(self.timeline_s - self._testbed.now() + AFTER_TIMELINE_S))
+        return limit_s
+
+    async def _attempt(self, step: model.ExecStep, limit_s: float, output: CommandOutput) -> Outcome:
         if step.local:
-            outcome = await local.run(step.command, step.folder, limit_s, variables)
-        else:
-            environment = tuple(f"{name}={value}" for name, value in variables.items())
-            outcome = await docker.execute(
-                step.container, step.command, limit_s, received=received, environment=environment
-            )
-        try:
-            _check_exit_code_and_output(step, outcome)
-            return output_tail(outcome.text)
-        except StepFailed as error:
-            problem, facts = str(error), error.facts
-        if testbed.now() + RETRY_S > deadline:
-            break
-        await testbed.sleep_until(testbed.now() + RETRY_S)
-    output = outcome.text
-    if not step.local and (outcome.is_late or (outcome.code < 0 and received)):
-        output = demultiplex_text(bytes(received))
-    was_killed = outcome.code in KILLED_CODES and not outcome.is_late
-    if was_killed and step.background and not step.within and placed is not None:
-        cause = _describe_killing_fault(step.container, placed.node, faults, began)
-        if not cause and was_expected and not (placed.expected and step.container in docker.containers):
-            cause = "a later step"
-        if cause:
-            problem = f"{cause} ended the command, {NO_RESULT}: run it in a container that stays up"
-            facts = FailureFacts("ended by a step", is_unknown=True)
-    output = _output_tail_with_failed_tests(output)
-    if not step.may_fail:
-        raise StepFailed(problem, facts, output)
-    return output
+            apart = output if self.outputs else None  # one pipe keeps the order of the lines
+            return await self.local_commands.run(step.command, step.folder, limit_s, self.variables, apart)
+        environment = tuple(f"{name}={value}" for name, value in self.variables.items())
+        return await self._docker.execute(
+            step.container, step.command, limit_s, output=output, environment=environment
+        )
+
+    def _read_figures(self, step: model.ExecStep, output: CommandOutput, said: str) -> None:
+        """Record the figures that an output has. Raises StepFailed if it lacks one."""
+        missing = []
+        for name, pattern in step.figures.items():
+            if output.loss:
+                raise StepFailed(f"it has no figures, because {output.loss}", LOST_OUTPUT, said)
+            try:
+                self.figures[name] = find_figure(name, pattern, output.windows())
+            except NoFigure as error:
+                missing.append(f"the figure {name} is missing: {error}")
+        if missing:
+            raise StepFailed("; ".join(missing), NO_FIGURE, said)
+
+
+def _failure_of(
+    step: model.ExecStep, outcome: Outcome, output: CommandOutput, limit_s: float
+) -> StepFailed | None:
+    try:
+        _check_exit_code_and_output(step, outcome, output, limit_s)
+    except StepFailed as error:
+        return error
+    return None
 
 
 def _output_tail_with_failed_tests(output: str) -> str:
@@ -98,14 +154,9 @@ def _output_tail_with_failed_tests(output: str) -> str:
     return "\n".join([*earlier, end])
 
 
-def _attempt_timeout_s(step: model.ExecStep, left_s: float) -> float:
-    """Return the timeout for one attempt at an `exec` step, when ``left_s`` seconds remain for retries."""
-    if step.timeout is not None:
-        return step.timeout
-    return max(RETRY_S, left_s) + TIMEOUT_S if step.within else COMMAND_S
-
-
-def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
+def _check_exit_code_and_output(
+    step: model.ExecStep, outcome: Outcome, output: CommandOutput, limit_s: float
+) -> None:
     """Raise StepFailed unless a command has the exit code and the output that its step expects."""
     last = last_line(output_tail(outcome.text))
     if outcome.code < 0 <= step.code:
@@ -114,12 +165,9 @@ def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
                 f"it had not ended after its `timeout` of {step.timeout:g} s", command_failure(outcome)
             )
         if outcome.is_late and not step.within:
-            raise StepFailed(describe_default_timeout("timeout"), DEFAULT_TIMEOUT)
+            raise StepFailed(describe_default_timeout("timeout", limit_s), DEFAULT_TIMEOUT)
         if LOST in outcome.text:
-            raise StepFailed(
-                f"it printed too much at once, {NO_RESULT}: let it print less",
-                FailureFacts("lost output", is_unknown=True),
-            )
+            raise StepFailed(f"it printed too much at once, {NO_RESULT}: let it print less", LOST_OUTPUT)
         raise StepFailed(f"it has no exit code: {last}", command_failure(outcome))
     if outcome.code != step.code:
         if abort := describe_simulator_abort(outcome):
@@ -128,18 +176,21 @@ def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
         if tests := failed_tests(outcome.text):  # a test runner has one exit code for all failures
             facts, said = facts.during(", ".join(sorted(tests))), "\n".join(sorted(tests.values()))
         place = _place_of_output(said)
-        if wrong := _wrong_output(step, outcome.text):  # accepting the exit code must not hide it
+        if wrong := _wrong_output(step, outcome.text, output):  # accepting the exit code must not hide it
             place += f"-{wrong.facts.names[0].place}"
         raise StepFailed(
             f"exit code {outcome.code}, not {step.code}: {last}", replace(facts, names=names_at(place))
         )
-    if wrong := _wrong_output(step, outcome.text):
+    if wrong := _wrong_output(step, outcome.text, output):
+        if output.loss and step.prints:
+            raise StepFailed(f"a part of its output is lost, {NO_RESULT}: {output.loss}", LOST_OUTPUT)
         raise wrong
 
 
-def _wrong_output(step: model.ExecStep, text: str) -> StepFailed | None:
-    """Return the failure of a step whose command has not printed what it expects."""
-    if not contains_whole(text, step.prints):
+def _wrong_output(step: model.ExecStep, text: str, output: CommandOutput) -> StepFailed | None:
+    """Return the failure of a step whose command has not printed what it expects. ``text`` is the end."""
+    texts = [text] if output.is_short else itertools.chain([text], output.windows())
+    if not any(contains_whole(part, step.prints) for part in texts):
         last = last_line(output_tail(text))
         # The line that has the expected words says more than the last one.
         words = _NUMBER.sub("", step.prints).strip()

@@ -6,25 +6,26 @@ import signal
 import subprocess
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import partial
 
+from shoal.node.model.output import STDERR, STDOUT
 from shoal.system.machine import timeouts
+from shoal.system.machine.spool import Quota
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.interface import Outcome
 
-OUTPUT_BYTES_MAX = 4 << 20
-"""How many bytes at the end of a command's output are kept."""
 DRAIN_S = 1.0
 """How long to wait for the end of the output, which a daemon that the command has started can hold open."""
 NOT_FOUND = 127
 
 
 class _OutputCollectingProtocol(asyncio.SubprocessProtocol):
-    def __init__(self) -> None:
-        self.output = bytearray()
+    def __init__(self, output: CommandOutput) -> None:
+        self._output = output
         self.has_exited, self.is_drained = asyncio.Event(), asyncio.Event()
 
     def pipe_data_received(self, fd: int, data: bytes) -> None:
-        self.output += data
-        del self.output[:-OUTPUT_BYTES_MAX]
+        self._output.write(STDOUT if fd == STDOUT else STDERR, data)
 
     def process_exited(self) -> None:
         self.has_exited.set()
@@ -47,9 +48,12 @@ class LocalCommands:
         folder: str,
         limit_s: float,
         variables: Mapping[str, str] | None = None,
+        output: CommandOutput | None = None,
     ) -> Outcome:
         """Run a command as `run_local_command` does."""
-        return await run_local_command((*self.prefix, *command), folder, limit_s, self._groups, variables)
+        return await run_local_command(
+            (*self.prefix, *command), folder, limit_s, self._groups, variables, output=output
+        )
 
     def set_paused(self, *, is_paused: bool) -> None:
         """Stop or continue the commands that run now, with their children."""
@@ -64,20 +68,25 @@ async def run_local_command(
     limit_s: float,
     groups: set[int] | None = None,
     variables: Mapping[str, str] | None = None,
+    *,
+    output: CommandOutput | None = None,
 ) -> Outcome:
     """Run a command on the user's real machine, without a shell or stdin, and return its outcome.
 
     The command's whole process group is killed when the command exits, or after ``limit_s`` seconds.
     Until then, ``groups`` holds the id of that group. ``variables`` are added to the environment.
+    ``output`` gets stdout and stderr apart. Without it, they share a pipe, which keeps the order of lines.
     """
+    stderr = subprocess.PIPE if output else subprocess.STDOUT
+    output = output or CommandOutput(Quota(0, "only its end is needed"))
     try:
         transport, process = await asyncio.get_running_loop().subprocess_exec(
-            _OutputCollectingProtocol,
+            partial(_OutputCollectingProtocol, output),
             *command,
             cwd=folder or None,
             env={**os.environ, **(variables or {})},
             stdin=subprocess.DEVNULL,
-            stderr=subprocess.STDOUT,
+            stderr=stderr,
             start_new_session=True,
         )
     except (OSError, ValueError) as error:
@@ -95,7 +104,7 @@ async def run_local_command(
         with suppress(TimeoutError):
             await asyncio.wait_for(process.is_drained.wait(), DRAIN_S * timeouts.timeout_scale_factor())
         transport.close()
-    text = process.output.decode(errors="replace")
+    text = output.recent_text()
     if code is None:
         return Outcome(-1, text, is_late=True)
     return Outcome(code if code >= 0 else 128 - code, text)

@@ -417,6 +417,7 @@ class Run:
             workloads=tuple(checked.histories),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
+            figures=dict(self.executor.commands.figures),
             faults=effects,
             entries=entries,
             story=tuple(log.story),

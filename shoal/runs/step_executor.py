@@ -9,13 +9,12 @@ from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.tasks import TaskScope
 from shoal.runs.checks.expectations import ExpectStepChecker
-from shoal.runs.exec_step import run_exec_step
+from shoal.runs.exec_step import ExecStepRunner
 from shoal.runs.faults.damage import damage_file
 from shoal.runs.faults.hit_counter import FaultEffectCounter
 from shoal.runs.faults.lateness import LatenessObserver
 from shoal.runs.faults.lifecycle import LifecycleStepExecutor
 from shoal.runs.faults.record import Fault, FaultHistory, NodeInjection
-from shoal.runs.local_command import LocalCommands
 from shoal.runs.wait_step import WaitStepExecutor
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import PartitionStep, StoreMemberLostStep
@@ -57,9 +56,7 @@ class StepExecutor:
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
         self._allows_local = False
-        self.local_commands = LocalCommands()
-        self.exec_variables: dict[str, str] = {}
-        """Environment variables for the commands of all `exec` steps."""
+        self.commands = ExecStepRunner(testbed, docker, record)
         self.counter = FaultEffectCounter(testbed, docker, self.record, self.lateness)
         self.expectations = ExpectStepChecker(testbed, docker)
         self.lifecycle = LifecycleStepExecutor(
@@ -90,14 +87,7 @@ class StepExecutor:
             case model.ExecStep(local=True) if not self._allows_local:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
-                return await run_exec_step(
-                    step,
-                    self._testbed,
-                    self._docker,
-                    self.record,
-                    self.local_commands,
-                    variables=self.exec_variables,
-                )
+                return await self.commands.run(number, step)
             case SwarmStep():
                 await _check_request(self._swarm.execute_step(step), step)
             case _:

@@ -21,6 +21,7 @@ from shoal.runs.coverage import measure_coverage
 from shoal.runs.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
 from shoal.runs.deployment import DeploymentResult, deploy
 from shoal.runs.early_end import EarlyEnd
+from shoal.runs.file_collector import RunFileCollector
 from shoal.runs.log import Emit, ignore_progress
 from shoal.runs.recovery_meter import SwarmRecoveryTimer
 from shoal.runs.results_without_timeline import result_of_failed_set_up, result_of_survey
@@ -31,6 +32,7 @@ from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
+from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.step_keys import container_of, crash_point_of, node_of, source_of
 from shoal.scenario.schema.targets import are_simultaneous
@@ -70,7 +72,8 @@ class TimelinePlayer:
         self._deployment = deployment
         self._scenario, self._testbed, self._late = scenario, testbed, late
         self._run = run = Run(scenario, testbed, seed, emit, deployment.docker if deployment else None)
-        self.parties = run.parties
+        self.parties, self._files = run.parties, RunFileCollector(run)
+        run.executor.commands.timeline_s = planned_duration_of(scenario)
         self._on_interrupt: Callable[[Result], None] | None = None
         self._on_progress: Callable[[float, int], None] | None = None
         self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
@@ -117,13 +120,14 @@ class TimelinePlayer:
             if ScenarioWithChangedFaults.from_scenario(self._scenario).surveys:
                 return await result_of_survey(run, deployment)
             if deployment.problem:
-                return await result_of_failed_set_up(run, deployment)
+                return await self._files.added_to(await result_of_failed_set_up(run, deployment))
             is_whole = await self._play_until(until)
         except asyncio.CancelledError:
             if self._on_interrupt is not None:
                 await run.tasks.close()
                 run.log.add_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
-                self._on_interrupt(self._add_notes_to_result(await run.check_and_build_result(is_cut=True)))
+                result = self._add_notes_to_result(await run.check_and_build_result(is_cut=True))
+                self._on_interrupt(await self._files.added_to(result))
             raise
         finally:
             await run.tasks.close()
@@ -131,9 +135,8 @@ class TimelinePlayer:
         leave_out = check_output_rules if self._early_end.has_failed_program else None
         result = await run.check_and_build_result(is_cut=not is_whole, leave_out=leave_out)
         result = self._add_notes_to_result(result)
-        return replace(
-            result, recoveries=tuple(self._meter.recoveries), coverage=await measure_coverage(run, result)
-        )
+        recoveries, coverage = tuple(self._meter.recoveries), await measure_coverage(run, result)
+        return await self._files.added_to(replace(result, recoveries=recoveries, coverage=coverage))
 
     def _add_notes_to_result(self, result: Result) -> Result:
         """Add notes to a result about steps that came late, were left out, or hit only some replicas."""
@@ -248,6 +251,7 @@ class TimelinePlayer:
                 if is_background_step(step):
                     await asyncio.sleep(0)  # it begins before the next step
             elif steps:
+                await self._files.before_steps(steps.values())
                 for result in await self._run.execute_steps_simultaneously(steps):
                     self._meter.on_step_finished(result)
         await _wait_for_all_tasks(concurrent_steps)

@@ -11,6 +11,8 @@ def contains_whole(output: str, wanted: str) -> bool:
     >>> contains_whole("unhealthy", "healthy"), contains_whole("Python 3.15.0", "3.15")
     (False, True)
     """
+    if wanted not in output:  # far faster than the pattern
+        return False
     return re.search(f"{_guard_before(wanted)}{re.escape(wanted)}{_guard_after(wanted)}", output) is not None
 
 

@@ -23,6 +23,7 @@ from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import DiskStep
 from shoal.system.machine import timeouts
 from shoal.testbed.channel import ExecStreams
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.exchanges import NodeRequestRecord
 from shoal.testbed.failure_facts import CERTAIN_EXIT_CODES, NO_FACTS, FailureFacts
 from shoal.testbed.response import Response
@@ -277,18 +278,21 @@ class Testbed(HostController, Protocol):
         This is the transport of docker/api, which has the calls.
         """
 
+    async def download(self, node: str, path: str, receive: Callable[[bytes], None]) -> Response:
+        """Send a GET request, and pass the body of a success to ``receive``. Raises EngineApiError."""
+
     async def exec_in_container(
         self,
         node: str,
         container: str,
         command: tuple[str, ...],
         timeout_s: float = ...,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
         """Run a command as `docker exec` does, and return its exit code and output.
 
-        ``received`` gets the multiplexed output as it comes, for a caller that may stop waiting.
+        ``output`` gets the output as it comes. The outcome then has only the end of a long output.
         ``environment`` has further variables, as NAME=VALUE.
         """
 

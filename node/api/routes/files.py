@@ -53,6 +53,11 @@ class ContainerFileRoutes:
         self._programs.emit_file_access_event(name, "archive-path")
         return StreamingResponse(self._files(name).stream_tar_archive(_absolute_path(path)), head)
 
+    @route("GET", "/containers/{name}/shoal-out")
+    async def get_out_folder(self, _request: Request, name: str) -> Answer:
+        """Return what the container has written to /out as a tar archive. Docker has no such route."""
+        return StreamingResponse(self._files(name).stream_out_folder(), {"Content-Type": TAR_TYPE})
+
     @route("PUT", "/containers/{name}/archive", streams=True)
     async def put_archive(self, request: Request, name: str) -> Answer:
         """Unpack a tar archive into a directory of the container."""

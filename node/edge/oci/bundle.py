@@ -14,7 +14,7 @@ from ...errors import Failed
 from ...keeper.files import secret_path
 from ...keeper.own_id import OwnId
 from ...model.image import OWNER_MAX
-from ...model.mount import MountPoint
+from ...model.mount import OUT_FOLDER, MountPoint
 from ...runtime.environment import merge_environment
 from ...runtime.runtime import ProgramSpec
 from ...runtime.users import User, all_groups
@@ -52,6 +52,8 @@ class OciConfigInputs:
     """The program that `--init` starts as PID 1; None without the option."""
     own_id: OwnId | None = None
     """Set if the container's user is the user who runs Shoal."""
+    out_folder: Path | None = None
+    """The folder that the container gets as /out."""
 
     @property
     def lacks_root(self) -> bool:
@@ -79,6 +81,7 @@ def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[st
             *_system_mounts(host, rights, prepared.machine),
             *_image_bind_mounts(prepared.tree),
             *_etc_mounts(program, directory),
+            *_out_mounts(prepared.out_folder),
             *map(
                 _entry_for_requested_mount,
                 redirect_dev_shm(resolve_host_paths(program.container.mounts, directory)),
@@ -207,6 +210,12 @@ def _etc_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any]]:
         _mount_entry(path, "bind", str(etc_file_mount_source(program, directory, path)), ["bind", "rw"])
         for path in program.etc_files
     ]
+
+
+def _out_mounts(folder: Path | None) -> list[dict[str, Any]]:
+    if folder is None:
+        return []
+    return [_mount_entry(OUT_FOLDER, "bind", str(folder), ["bind", "rw", "nosuid", "nodev"])]
 
 
 def _secret_mounts(program: ProgramSpec, directory: Path) -> list[dict[str, Any]]:

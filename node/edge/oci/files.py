@@ -6,6 +6,7 @@ import os
 import shutil
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import aclosing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -16,13 +17,14 @@ from ...keeper.machine_folders import NO_FOLDERS
 from ...keeper.requests import FileRequestHandlers
 from ...model.access import is_path_in_folders
 from ...model.container import ContainerRecord
-from ...model.mount import VolumeRecord
+from ...model.mount import OUT_FOLDER, VolumeRecord
 from ...model.processes import UnwatchedFiles
 from ...model.times import parse_rfc3339
 from ...runtime.runtime import Change, PathStat
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .bind_sources import redirect_dev_shm
 from .disks import DataFolderFuseMounter
+from .out_folder import is_empty, own_out_folder
 from .streams import read_pipe_chunks, write_input
 
 NewKeeper = Callable[[], Awaitable[KeeperClient]]
@@ -88,6 +90,8 @@ class RealContainerFiles:
         await self.watched.mount_known_data_volumes(await self.keeper(), self.container)
         tree = await self.tree()
         binds = [(str(bind.source), bind.destination, True) for bind in tree.binds]
+        if (out := own_out_folder(self.directory)).is_dir():
+            binds.append((str(out), OUT_FOLDER, False))
         binds += [
             (mount.source, mount.destination, mount.read_only)
             for mount in redirect_dev_shm(self.container.mounts)
@@ -114,7 +118,22 @@ class RealContainerFiles:
             FileRequestHandlers.measure, directory=f"{self.directory}/upper"
         )
 
-    async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes]:
+    async def stream_out_folder(self) -> AsyncGenerator[bytes]:
+        own, container = own_out_folder(self.directory), self.container
+        has_mount = any(is_path_in_folders(mount.destination, OUT_FOLDER) for mount in container.mounts)
+        since_s = 0.0
+        if own.is_dir() and not has_mount:
+            if is_empty(own):  # as in most containers, so that case needs no process
+                return
+        elif await self.stat(f"{OUT_FOLDER}/.") is None:
+            return
+        else:
+            since_s = parse_rfc3339(container.created)  # older files are the image's or the user's
+        async with aclosing(self.stream_tar_archive(f"{OUT_FOLDER}/.", since_s)) as pieces:
+            async for piece in pieces:
+                yield piece
+
+    async def stream_tar_archive(self, path: str, since_s: float = 0.0) -> AsyncGenerator[bytes]:
         keeper, place = await self.keeper(), await self._root_file_system_spec()
         if not path and place["machine"]["paths"]:
             # `docker export` has what the image and the container put in /usr, but not the machine's files.
@@ -123,7 +142,7 @@ class RealContainerFiles:
         os.set_blocking(read, False)
         packing = asyncio.get_running_loop().create_task(
             keeper.call_with_descriptors(
-                FileRequestHandlers.archive, [write], None, path=path, packs=True, root=place
+                FileRequestHandlers.archive, [write], None, path=path, packs=True, root=place, since_s=since_s
             )
         )
         try:

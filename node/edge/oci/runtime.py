@@ -54,6 +54,7 @@ from .disks import DataFolderFuseMounter
 from .files import RealContainerFiles, VolumeDirectoryManager
 from .host_files import NO_NAMESPACES, EmulatedHostFileProvider, resolve_host_paths
 from .machine import MachineProperties
+from .out_folder import prepare_out_folder
 from .own_id import OwnIdChooser, names_own_uid, tree_for_container
 from .settings import cgroup_limits
 from .supported import describe_withheld_capabilities, drop_unsupported_options, gaps_of_options
@@ -337,7 +338,13 @@ class CrunRuntime:
         if host.get("Init"):
             init = await self.trees.init_program()
         return bundle.OciConfigInputs(
-            machine=self._machine, tree=tree, directory=directory, user=user, init=init, own_id=own_id
+            machine=self._machine,
+            tree=tree,
+            directory=directory,
+            user=user,
+            init=init,
+            own_id=own_id,
+            out_folder=prepare_out_folder(container, directory, tree.layers),
         )
 
     async def _tree_for(self, image: Image, directory: Path) -> MountableRootFileSystem:

@@ -13,7 +13,7 @@ import shutil
 import socket
 import threading
 import time
-from collections.abc import Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any, cast
 
@@ -22,6 +22,7 @@ from shoal.docker.api.call import Call
 from shoal.docker.api.errors import EngineApiError
 from shoal.system.machine import timeouts
 from shoal.testbed.response import Response
+lazy from shoal.testbed.command_output import CommandOutput
 lazy from shoal.testbed.interface import Outcome
 
 NOT_RELAYED = "Shoal-Not-Relayed"
@@ -76,12 +77,12 @@ class EngineClient:
         body: object = None,
         *,
         timeout_s: float | None = None,
-        received: bytearray | None = None,
+        receive: Callable[[bytes], None] | None = None,
     ) -> Response:
         """Send a request, and return the response, even if its status is an error.
 
         ``timeout_s`` overrides the client's default timeout, in real seconds. If the default timeout expires,
-        the EngineApiError is late. Pass a buffer as ``received`` to collect the body while it arrives.
+        the EngineApiError is late. ``receive`` gets the body of a success as it arrives, and the result none.
         """
         content = None if body is None else json.dumps(body)
         headers = {"Content-Type": "application/json"} if content else {}
@@ -103,9 +104,9 @@ class EngineClient:
             response = connection.getresponse()
             if response.getheader(NOT_RELAYED):
                 raise EngineApiError(json.loads(response.read())["message"])
-            while received is not None and (piece := response.read1()):
-                received += piece
-            data = response.read() if received is None else bytes(received) + response.read()
+            while receive is not None and response.status < 400 and (piece := response.read1(1 << 16)):
+                receive(piece)
+            data = response.read()
             is_reusable = not response.will_close
             return Response(response.status, data)
         except (OSError, http.client.HTTPException) as error:
@@ -205,7 +206,7 @@ class EngineClient:
         container: str,
         command: Sequence[str],
         timeout_s: float | None,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: Sequence[str] = (),
     ) -> Outcome:
         """Run a command as `docker exec` does; return its exit code and output, also split by stream."""
@@ -214,10 +215,13 @@ class EngineClient:
             return self.request(method, path, body)
 
         async def request_start(method: str, path: str, body: object) -> Response:
-            return self.request(method, path, body, timeout_s=timeout_s or self._program_s, received=received)
+            receive = output.receive if output else None
+            return self.request(method, path, body, timeout_s=timeout_s or self._program_s, receive=receive)
 
         return _run_without_event_loop(
-            execs.execute(request, container, command, environment, request_start=request_start)
+            execs.execute(
+                request, container, command, environment, request_start=request_start, output=output
+            )
         )
 
 

@@ -293,6 +293,11 @@ def archive(name: str, path: str) -> Call[bytes]:
     return Call("GET", f"{path_of(name)}/archive?path={quote(path)}", bytes)
 
 
+def out_folder(name: str) -> Call[bytes]:
+    """Read what a container has written to /out as a tar archive. Only Shoal's hosts have this call."""
+    return Call("GET", f"{path_of(name)}/shoal-out", bytes)
+
+
 def processes(name: str) -> Call[ContainerProcesses]:
     """Show what the processes of a container have open. Only Shoal's hosts have this call."""
     return Call("GET", f"{path_of(name)}/shoal-processes", json_as(ContainerProcesses))

@@ -11,6 +11,7 @@ from shoal.testbed.response import Response
 lazy from shoal.node.api.frames import SYSTEM_ERROR, demultiplex_text
 lazy from shoal.node.model.output import STDERR, STDOUT
 lazy from shoal.node.runtime.runtime import NOT_EXECUTABLE_CODE, NOT_FOUND_CODE
+lazy from shoal.testbed.command_output import CommandOutput
 lazy from shoal.testbed.interface import Outcome
 
 type Request = Callable[[str, str, object], Awaitable[Response]]
@@ -61,27 +62,31 @@ async def execute(
     environment: Sequence[str] = (),
     *,
     request_start: Request | None = None,
+    output: CommandOutput | None = None,
 ) -> Outcome:
     """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineApiError.
 
     ``request_start`` sends the one request that lasts as long as the command, if that needs another timeout.
+    If that request passes its stream to ``output``, the outcome has only the end of a long output.
     """
     try:
         created = await _send(request, create(container, command, environment))
     except EngineApiError as error:
         reason = with_container_name(str(error), container)
         raise CommandNotStarted(reason, error.status, is_late=error.is_late) from None
-    output = await _send(request_start or request, start(created.id))
+    frames = await _send(request_start or request, start(created.id))
+    if output is not None:
+        frames = output.recent_frames()
     inspection = inspect(created.id)
     ended = await request(inspection.method, inspection.path, None)
     # Its container can be gone by now.
     code = inspection.result_of(ended).exit_code if ended.status == HTTPStatus.OK else None
-    if demultiplex_text(output, [SYSTEM_ERROR]):  # the engine's own error is no answer of the command
+    if demultiplex_text(frames, [SYSTEM_ERROR]):  # the engine's own error is no answer of the command
         return Outcome(
-            code if code in (NOT_EXECUTABLE_CODE, NOT_FOUND_CODE) else -1, demultiplex_text(output)
+            code if code in (NOT_EXECUTABLE_CODE, NOT_FOUND_CODE) else -1, demultiplex_text(frames)
         )
-    apart = Streams(demultiplex_text(output, [STDOUT]), demultiplex_text(output, [STDERR]))
-    return Outcome(-1 if code is None else code, demultiplex_text(output), apart=apart)
+    apart = Streams(demultiplex_text(frames, [STDOUT]), demultiplex_text(frames, [STDERR]))
+    return Outcome(-1 if code is None else code, demultiplex_text(frames), apart=apart)
 
 
 async def create_interactive(request: Request, container: str, command: Sequence[str]) -> str:

@@ -98,6 +98,7 @@ class ContainerReplacer:
         try:
             whole = await api.send(self._testbed, node, api.containers.inspect(name).whole())
             await self._docker.change_state(name, "stop")
+            await self._docker.before_removal(name)
             await api.send(self._testbed, node, api.containers.remove(name, force=True, volumes=True))
         finally:
             self._leaving.discard(name)

@@ -14,6 +14,7 @@ from shoal.scenario.schema.http_request import HttpRequest
 from shoal.system.advice.suggestions import real_programs_switch
 from shoal.system.machine import timeouts
 from shoal.system.machine.timeouts import NO_ANSWER
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import Outcome, StepFailed, Testbed, command_failure
 
@@ -90,14 +91,14 @@ class ContainerCommandRunner:
         limit_s: float = COMMAND_S,
         *,
         is_own: bool = False,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
         """Run a command in container ``name``, as `docker exec` does, and return its exit code and output.
 
         The exit code is -1 if ``limit_s`` seconds pass, or if output was lost. Set ``is_own`` if Shoal rather
-        than the user chose the timeout, which is then extended on a slow machine. The raw Docker output
-        stream is appended to ``received`` as it arrives.
+        than the user chose the timeout, which is then extended on a slow machine. ``output`` gets the output
+        as it arrives.
         """
         placed = self.containers.get(name)
         if placed is None:
@@ -107,7 +108,7 @@ class ContainerCommandRunner:
         try:
             async with (timeouts.timeout if is_own else asyncio.timeout)(limit_s):
                 outcome = await self._testbed.exec_in_container(
-                    placed.node, name, command, connection_s, received, environment
+                    placed.node, name, command, connection_s, output, environment
                 )
         except TimeoutError:
             return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True)
@@ -275,9 +276,10 @@ def wget_status(error: str) -> int:
     return int(found[1]) if found else 0
 
 
-def describe_default_timeout(key: str) -> str:
+def describe_default_timeout(key: str, limit_s: float = COMMAND_S) -> str:
     """Return the error message for a command that has exceeded the default timeout."""
-    return f"it had not ended after {COMMAND_S:g} s, {NO_RESULT}: give it more time, as in `{key}: 10m`"
+    longer = "10m" if limit_s < 600 else "24h"
+    return f"it had not ended after {limit_s:g} s, {NO_RESULT}: give it more time, as in `{key}: {longer}`"
 
 
 def describe_simulator_abort(outcome: Outcome) -> str:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from shoal.node.model.mount import DATA_LABEL, VOLUMES_LABEL
+from shoal.node.model.mount import DATA_LABEL, OUT_LABEL, VOLUMES_LABEL
 from shoal.scenario.schema.containers import ContainerOrServiceSpec, ScenarioContainer, normalize_folder_paths
 
 FOREVER = ("sleep", "infinity")
@@ -14,7 +14,7 @@ SHELLS = ("host", "python", "alpine", "busybox", "debian", "ubuntu", "nicolaka/n
 
 
 def container_create_request_body(
-    spec: ScenarioContainer, *, watches_volumes: bool = False
+    spec: ScenarioContainer, *, watches_volumes: bool = False, has_out_folder: bool = False
 ) -> dict[str, Any]:
     """Return the body of POST /containers/create."""
     networks = spec.joined_networks
@@ -29,6 +29,8 @@ def container_create_request_body(
     labels = {DATA_LABEL: ":".join(data)} if data else {}
     if watches_volumes:
         labels[VOLUMES_LABEL] = ""
+    if has_out_folder:
+        labels[OUT_LABEL] = ""
     return {
         "Image": spec.image,
         **({"Labels": labels} if labels else {}),

@@ -1,5 +1,6 @@
 """Manages a scenario's networks and containers through the Engine API, on a live or simulated cluster."""
 
+from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Any, Literal
 
@@ -19,6 +20,10 @@ Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
 """A lifecycle operation on a container. "crash" is a restart without a grace period."""
 
 
+async def _do_nothing(_container: str) -> None:
+    pass
+
+
 class DockerClient(ContainerCommandRunner):
     """Sends the requests of the docker CLI, and tracks where each container is and whether it should run.
 
@@ -35,6 +40,10 @@ class DockerClient(ContainerCommandRunner):
         """The stores that the deployment has created for ready clients, until their workloads begin."""
         self.watches_volumes = False
         """Whether the volumes of new containers lose unsynced data, although `data` does not name them."""
+        self.gives_out_folders = False
+        """Whether new containers get the folder /out."""
+        self.before_removal: Callable[[str], Awaitable[None]] = _do_nothing
+        """Gets the name of each container that is about to be removed with its files."""
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 
@@ -100,7 +109,9 @@ class DockerClient(ContainerCommandRunner):
 
     async def run_container(self, name: str, spec: ScenarioContainer) -> None:
         """Create and start a container, as `docker run -d` does. Pull the image if it is missing."""
-        body = container_create_request_body(spec, watches_volumes=self.watches_volumes)
+        body = container_create_request_body(
+            spec, watches_volumes=self.watches_volumes, has_out_folder=self.gives_out_folders
+        )
         create = api.containers.create(body, name)
         try:
             await api.send(self._testbed, spec.on, create)
@@ -150,6 +161,7 @@ class DockerClient(ContainerCommandRunner):
 
     async def remove_container(self, name: str) -> None:
         """Remove a container, as `docker rm -f` does, and delete the volumes of its data folders."""
+        await self.before_removal(name)
         placed = self.containers.pop(name)
         removal = api.containers.remove(name, force=True, volumes=bool(placed.spec.data))
         await api.send(self._testbed, placed.node, removal)

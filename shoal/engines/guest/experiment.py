@@ -20,11 +20,12 @@ from shoal.engines.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.engines.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.engines.guest.look_ahead import play_seeds_in_threads
 from shoal.engines.guest.machine import GuestExitedEarly, GuestMachine
-from shoal.engines.guest.messages import Play, Played, Reached, Said, Variation, WrittenFiles
+from shoal.engines.guest.messages import FileFollows, Play, Played, Reached, Said, Variation, WrittenFiles
 from shoal.engines.guest.modes import why_no_fast_mode
 from shoal.engines.guest.outcome import recording_from_guest_result, result_of
 from shoal.engines.guest.preparation import PreparedGuestFiles
 from shoal.engines.guest.processor import advice_for_differing_replay
+from shoal.engines.guest.run_files import receive_file
 from shoal.engines.guest.snapshot_cache import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.engines.guest.written_files import keep_written_files
 from shoal.engines.live.refusals import check_scenario_is_playable
@@ -40,6 +41,7 @@ from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.run_files import new_quota
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.random_latencies import draws_latencies
 from shoal.testbed.interface import Unsupported
@@ -211,7 +213,7 @@ class Experiment:
         emit: Emit,
         without: Sequence[str],
     ) -> Result:
-        written = None
+        written, files, quota = None, [], new_quota()
         try:
             with guest as machine:
                 while isinstance(message := machine.receive_message(), Said | Reached):
@@ -219,6 +221,9 @@ class Experiment:
                         self.on_progress(seed, message.at, message.operations)
                     else:
                         self.forward_progress_line(message, emit)
+                while isinstance(message, FileFollows):
+                    files.append(receive_file(message, machine.receive_message, quota))
+                    message = machine.receive_message()
                 if isinstance(message, WrittenFiles):
                     written, message = message, machine.receive_message()
                 if not isinstance(message, Played):
@@ -227,7 +232,7 @@ class Experiment:
             result = Result(title=scenario.title, world=WORLD, seed=seed)
             return result.with_further_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
-        result = result_of(message, inputs, self._boot)
+        result = result_of(message, inputs, self._boot).with_files(files)
         notes = (*self._prepared.notes, *result.notes, *self._keep_files(result, written))
         result = structs.replace(result, notes=notes, has_random_latencies=draws_latencies(scenario, seed))
         self._last = result, message

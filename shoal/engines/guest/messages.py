@@ -7,6 +7,7 @@ import msgspec
 
 from shoal.report.data_folders import FolderCopy
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.run_files import Kind
 from shoal.scenario.schema.variant import FaultSelection
 from shoal.testbed.transcript import ContainerOutput
 from shoal.web.journal import Record
@@ -177,6 +178,16 @@ class WrittenFiles(Message, frozen=True):
     left_out: int
 
 
+class FileFollows(Message, frozen=True):
+    """A message from the guest with a file of the run's result. Its content follows as Data."""
+
+    kind: Kind
+    name: str
+    what: str
+    note: str
+    loss: str
+
+
 class Stopped(Message, frozen=True):
     """A message from the guest saying that the run is paused, and waiting for the next debug command.
 
@@ -195,7 +206,7 @@ class Command(Message, frozen=True):
 
 
 Request = Deploy | Play | Unpack | Command | Serve | Data
-Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped | WrittenFiles
+Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped | WrittenFiles | FileFollows
 
 
 def encode_frame(message: Message) -> bytes:

@@ -40,10 +40,10 @@ from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.keeper.sync_barrier import call_with_folders_in_step
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.gaps import Gap, GapLog
-from shoal.node.model.output_events import Named
 from shoal.scenario.schema import model
 from shoal.system.machine import timeouts
 from shoal.testbed.channel import ExecStreams
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.interface import (
     DataFolderFaultInjector,
     Outcome,
@@ -306,16 +306,20 @@ class LiveTestbed:
         ask = partial(self._engines[node].request, method, path, body, timeout_s=timeout_s)
         return await self._call_engine_api_in_thread(node, ask)
 
+    async def download(self, node: str, path: str, receive: Callable[[bytes], None]) -> Response:
+        ask = partial(self._engines[node].request, "GET", path, receive=receive)
+        return await self._call_engine_api_in_thread(node, ask)
+
     async def exec_in_container(
         self,
         node: str,
         container: str,
         command: tuple[str, ...],
         timeout_s: float = COMMAND_S,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
-        ask = partial(self._engines[node].exec_and_capture, container, command, timeout_s, received)
+        ask = partial(self._engines[node].exec_and_capture, container, command, timeout_s, output)
         try:
             return await self._call_engine_api_in_thread(node, partial(ask, environment))
         except EngineApiError as error:
@@ -338,13 +342,8 @@ class LiveTestbed:
     ) -> ContainerOutput:
         if not self._follows:
             return ContainerOutput()
-        made = self._changes.created_ids()
-
-        def is_own(container: Named) -> bool:
-            return container.container in made or container.service_id in made
-
         return await self._output.read(
-            self._start, is_own, others=others, project=self.project, with_lines=with_lines
+            self._start, self._changes.has_created, others=others, project=self.project, with_lines=with_lines
         )
 
     async def _call_engine_api_in_thread[Result](self, node: str, ask: Callable[[], Result]) -> Result:

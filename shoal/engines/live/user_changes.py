@@ -12,6 +12,7 @@ import msgspec
 from shoal.docker import api
 from shoal.docker.api import recognition
 from shoal.docker.api.errors import EngineApiError
+from shoal.node.model.output_events import Named
 from shoal.system.machine import timeouts
 from shoal.testbed.response import Response
 from shoal.testbed.snapshot import SwarmSnapshot
@@ -41,6 +42,7 @@ class UndoableApiClient:
         self._request = request
         self._made: dict[tuple[str, recognition.Kind, str], None] = {}
         """The node, kind and id of each created object."""
+        self._ids: set[str] = set()
         self._specs: dict[str, tuple[str, dict[str, Any]]] = {}
         """Maps each updated node to the manager that got the request, and the old spec."""
         self._ingress: tuple[str, dict[str, Any]] | None = None
@@ -59,16 +61,18 @@ class UndoableApiClient:
         response = await self._request(node, method, path, body)
         if response.status == HTTPStatus.CREATED and (kind := recognition.created_kind(path)):
             answer = msgspec.json.decode(response.body)
-            self._made[node, kind, str(answer.get("Id") or answer["ID"])] = None
+            identity = str(answer.get("Id") or answer["ID"])
+            self._made[node, kind, identity] = None
+            self._ids.add(identity)
         return response
 
     async def _send[Result](self, node: str, call: api.Call[Result]) -> Result:
         """Send a call that is not to be undone. Raises EngineApiError."""
         return call.result_of(await self._request(node, call.method, call.path, call.body))
 
-    def created_ids(self) -> set[str]:
-        """Return the ids of the services, secrets, networks and containers that the scenario has created."""
-        return {identity for _, _, identity in self._made}
+    def has_created(self, container: Named) -> bool:
+        """Return whether the scenario has created a container, or the service whose task it is."""
+        return container.container in self._ids or container.service_id in self._ids
 
     async def undo_all_changes(self) -> list[str]:
         """Restore node specs and remove created objects; return an error message for each failure."""

@@ -29,7 +29,7 @@ def explore(
 ) -> Generator[Result]:
     """Play the scenario with each seed in parallel, and yield the results in seed order.
 
-    To keep the results small, the fields ``story`` and ``samples`` are left empty for runs that passed.
+    To keep the results small, a run that passed has no ``story``, ``samples`` and ``files``.
     """
     text = scenario_to_yaml(scenario)
     if machines:
@@ -57,4 +57,4 @@ def _play_seed(text: str, board: SeedProgressBoard | None, seed: int) -> Result:
     result = play_past_accepted_failures(
         lambda scenario: play_showing_progress(scenario, seed, on_progress).result, parse(text)
     )
-    return msgspec.structs.replace(result, story=(), samples=Samples()) if result.passed else result
+    return msgspec.structs.replace(result, story=(), samples=Samples(), files=()) if result.passed else result

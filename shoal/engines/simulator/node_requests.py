@@ -18,6 +18,7 @@ from shoal.node.api.http import HijackResponse, Request
 from shoal.node.api.http import Response as WholeResponse
 from shoal.node.errors import NodeError
 from shoal.testbed.channel import ExecStreams
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.interface import Outcome
 from shoal.testbed.response import Response
 
@@ -41,17 +42,21 @@ class SimulatedDockerClient:
             return Response(HIJACKED, demultiplex_text(response.body).encode())
         return response
 
+    async def download(self, node: str, path: str, receive: Callable[[bytes], None]) -> Response:
+        """Send a GET request, and pass the body of a success to ``receive``. Raises EngineApiError."""
+        return await self._run_on_node(node, self._send_api_request(node, "GET", path, None, receive=receive))
+
     async def exec_in_container(
         self,
         node: str,
         container: str,
         command: tuple[str, ...],
         timeout_s: float = TIMEOUT_S,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
-        send = partial(self._send_api_request, node, received=received)
-        executing = api.execs.execute(send, container, command, environment)
+        send = partial(self._send_api_request, node, receive=output.receive if output else None)
+        executing = api.execs.execute(send, container, command, environment, output=output)
         try:
             return await self._run_on_node(node, executing, timeout_s)
         except EngineApiError as error:
@@ -107,7 +112,7 @@ class SimulatedDockerClient:
         body: object,
         *,
         reads_streams: bool = True,
-        received: bytearray | None = None,
+        receive: Callable[[bytes], None] | None = None,
     ) -> Response:
         content = b"" if body is None else msgspec.json.encode(body)
         headers = {"content-type": "application/json"} if content else {}
@@ -117,11 +122,16 @@ class SimulatedDockerClient:
         answer = await agent.app.handle_request(Request.from_request_target(method, path, headers, content))
         if isinstance(answer, WholeResponse):
             return Response(answer.status, answer.body)
+        received = bytearray()
+        receive = receive or received.extend
         with closing(answer):
             if isinstance(answer, HijackResponse):
-                await answer.talk(listener := _ReceiveOnlyConnection(received))
-                return Response(HIJACKED, bytes(listener.received))
-            return Response(200, b"".join([piece async for piece in answer.pieces] if reads_streams else ()))
+                await answer.talk(_ReceiveOnlyConnection(receive))
+                return Response(HIJACKED, bytes(received))
+            if reads_streams:
+                async for piece in answer.pieces:
+                    receive(piece)
+            return Response(200, bytes(received))
 
     async def _run_on_node[Result](
         self, node: str, work: Coroutine[Any, Any, Result], timeout_s: float = TIMEOUT_S
@@ -168,14 +178,14 @@ class SimulatedDockerClient:
 class _ReceiveOnlyConnection:
     """The raw stream of a Docker exec or attach, for a client that only collects the node's output."""
 
-    def __init__(self, received: bytearray | None) -> None:
-        self.received = bytearray() if received is None else received
+    def __init__(self, receive: Callable[[bytes], None]) -> None:
+        self._receive = receive
 
     async def read(self) -> bytes:
         return b""
 
     async def write(self, data: bytes) -> None:
-        self.received += data
+        self._receive(data)
 
     async def wait_for_disconnect(self) -> None:
         """Wait forever: this client never closes the connection."""

@@ -28,6 +28,7 @@ from shoal.scenario.results.result import Line
 from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.model import DiskStep
 from shoal.testbed.channel import ExecStreams
+from shoal.testbed.command_output import CommandOutput
 from shoal.testbed.exchanges import NodeRequestRecord
 from shoal.testbed.interface import (
     DataFolderFaultInjector,
@@ -111,18 +112,19 @@ class SimulatedTestbed(WorldListener):
     async def request(self, node: str, method: str, path: str, body: object = None) -> Response:
         return await self.clients.request(node, method, path, body)
 
+    async def download(self, node: str, path: str, receive: Callable[[bytes], None]) -> Response:
+        return await self.clients.download(node, path, receive)
+
     async def exec_in_container(
         self,
         node: str,
         container: str,
         command: tuple[str, ...],
         timeout_s: float = TIMEOUT_S,
-        received: bytearray | None = None,
+        output: CommandOutput | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
-        return await self.clients.exec_in_container(
-            node, container, command, timeout_s, received, environment
-        )
+        return await self.clients.exec_in_container(node, container, command, timeout_s, output, environment)
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]

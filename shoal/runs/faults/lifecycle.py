@@ -236,6 +236,7 @@ class LifecycleStepExecutor:
         if isinstance(step, model.RestartStep) and step.loses_files:
             placed = self._docker.containers[name]
             if placed.service:
+                await self._docker.before_removal(name)
                 await recreate_with_empty_volumes(self._testbed, name, placed)
             else:
                 await self._docker.recreate_container(name)

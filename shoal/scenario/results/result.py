@@ -15,6 +15,7 @@ from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, merge_outcomes, verdict_of
+from shoal.scenario.results.run_files import RunFile, outcomes_of_losses
 from shoal.scenario.results.samples import Sample as Sample
 from shoal.scenario.results.samples import Samples
 from shoal.scenario.results.survey import Survey
@@ -191,6 +192,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     """The results of the workloads in `traffic`, followed by those of the histories in `judge`."""
     figures: dict[str, float] = {}
     """The numbers that the `figures` of `exec` steps have found in their output, by column name."""
+    files: tuple[RunFile, ...] = ()
+    """The whole output of the `exec` steps, and the containers' folders /out, which --keep saves."""
     rivals: tuple[SplitBrainPeriod, ...] = ()
     answers: tuple[WatchAnswer, ...] = ()
     """The changes of watched commands and of services, each in chronological order."""
@@ -277,6 +280,12 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         """Return the result with one more outcome, which has become known after the run."""
         return self.with_outcomes([*self.checks, outcome])
 
+    def with_files(self, files: Iterable[RunFile]) -> Result:
+        """Return the result with its files. It is undecided if a part of one is lost."""
+        result = msgspec.structs.replace(self, files=tuple(files))
+        losses = [*outcomes_of_losses(result.files)]
+        return result.with_outcomes([*self.checks, *losses]) if losses else result
+
     def as_interrupted(self) -> Result:
         """Return the result as Ctrl-C leaves it, which never passes."""
         return self.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
@@ -331,8 +340,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         bare = msgspec.structs.replace(
             self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=(), samples=Samples()
         )
-        plain = msgspec.to_builtins(bare)
-        del plain["verdict"], plain["run_log"], plain["entries"]
+        plain = msgspec.to_builtins(msgspec.structs.replace(bare, files=()))
+        del plain["verdict"], plain["run_log"], plain["entries"], plain["files"]
         evidence = ("packets", "exchanges", "printed")
         has_room = len(self.samples) <= JSON_SAMPLES_MAX
         return {

@@ -25,13 +25,17 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     within: Seconds = seconds(0.0)
     """How long Shoal retries until the result is as expected."""
     timeout: Seconds | None = None
-    """A slower command fails. Without this key or `within`, the run is undecided after 60s."""
+    """A slower command fails. Without this key or `within`, the run is undecided after 60s, or after 10m
+    with `figures`. A command in the background has at least until 30s after the end of the timeline."""
     background: bool = False
     """Later steps do not wait for the command, but the end of the run does."""
     blocks: bool = False
     """Pauses the timeline until the step and its retries have finished."""
     may_fail: bool = False
     """Ignores the result, as for a load generator."""
+    figures: dict[str, str] = {}
+    """Numbers to read from the output: for each column's name, a pattern with one group around the number.
+    The last match counts."""
 
 
 def is_local_exec_step(step: Step) -> bool:

@@ -7,6 +7,7 @@ from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import has_several_targets, target_problems
+from shoal.scenario.validation.figures import figure_problems
 from shoal.scenario.validation.limits import Key, Problem
 from shoal.scenario.validation.recipe_kinds import targets_by_fault_kind
 
@@ -92,6 +93,7 @@ def _exec_problems(step: model.ExecStep, key: Key) -> Iterator[Problem]:
         yield key, "say either blocks or background"
     if step.may_fail and (step.code or step.prints or step.prints_exactly is not None):
         yield (*key, "may_fail"), "the result would not be checked: leave out may_fail, or what it expects"
+    yield from figure_problems(step, key)
 
 
 def _chaos_disk_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> Iterator[Problem]:

@@ -31,6 +31,7 @@ from shoal.scenario.validation.data_folders import (
     targets_without_data_folders,
 )
 from shoal.scenario.validation.faults import chaos_problems, step_problems
+from shoal.scenario.validation.figures import figure_name_problems
 from shoal.scenario.validation.needs import simulator_problems
 from shoal.scenario.validation.saved_finding import finding_problems
 
@@ -61,6 +62,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
     yield from _lifecycle_problems(scenario)
     yield from _heal_problems(scenario)
     yield from _disk_fault_problems(scenario)
+    yield from figure_name_problems(scenario)
     yield from limits.problems(scenario)
     yield from acceptance_problems(scenario)
 

@@ -5,12 +5,15 @@ import io
 import lzma
 import zipfile
 import zlib
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from shoal.system.masking.known import known_secrets
 
 UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
 """The limits for all archives in one file."""
+SEAM_BYTES = 1 << 13
+"""How far a secret can reach across the place at which a stream is cut."""
 _ZIP, _GZIP = b"PK\3\4", b"\x1f\x8b\x08"
 _OTHER_ARCHIVES = (b"BZh91AY", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf\x27\x1c")
 """How the files of bzip2, xz, Zstandard and 7-Zip begin."""
@@ -19,6 +22,36 @@ _DAMAGE = (zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, OSError, Ru
 
 class CannotMask(Exception):
     """A file is an archive that cannot be searched. The message says why."""
+
+
+def is_archive(start: bytes) -> bool:
+    """Return whether a file that begins with these bytes is compressed, so that it needs ``mask_file``."""
+    return start.startswith((_ZIP, _GZIP, *_OTHER_ARCHIVES))
+
+
+def mask_stream(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield a long file without its secrets, and otherwise byte for byte. A binary file keeps its length."""
+    held, is_binary = b"", False
+    for piece in pieces:
+        is_binary |= b"\0" in piece
+        if len(held) > 2 * SEAM_BYTES:
+            cut = held.rfind(b"\n", -SEAM_BYTES) + 1
+            if not cut:  # a secret can lie across any other place
+                seam = known_secrets.mask_bytes(held[-SEAM_BYTES:] + piece[:SEAM_BYTES])
+                held, cut = held[:-SEAM_BYTES] + seam + piece[SEAM_BYTES:], len(held)
+            else:
+                held += piece
+            yield _mask_plain(held[:cut], is_binary=is_binary)
+            held = held[cut:]
+        else:
+            held += piece
+    yield _mask_plain(held, is_binary=is_binary)
+
+
+def _mask_plain(data: bytes, *, is_binary: bool) -> bytes:
+    if is_binary:
+        return known_secrets.mask_bytes(data)
+    return known_secrets.mask_text(data.decode(errors="surrogateescape")).encode(errors="surrogateescape")
 
 
 def mask_file(content: bytes) -> bytes:
@@ -42,7 +75,11 @@ class _Masker:
             return self._mask_zip(content, depth)
         if content.startswith(_GZIP):
             with gzip.GzipFile(fileobj=io.BytesIO(content)) as file:
-                return gzip.compress(self.mask(self._counted(file.read(self._bytes_left + 1)), depth + 1))
+                plain = self._counted(file.read(self._bytes_left + 1))
+                name = content[: content.find(b"\0", 10)]  # the header can have the original's name
+            masked = self.mask(plain, depth + 1)
+            is_clean = masked == plain and known_secrets.mask_bytes(name) == name
+            return content if is_clean else gzip.compress(masked)
         if b"\0" not in content:
             with suppress(UnicodeError):
                 return known_secrets.mask_text(content.decode()).encode()

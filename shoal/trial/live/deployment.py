@@ -123,7 +123,7 @@ class Deployment:
         async with engine_for_tests(self.cluster, settings) as engine:
             engine.check_start, stage.engine, self.engine = services.check_postponed, engine, engine
             engine.review = stops.review
-            stage.run.executor.exec_variables.update(engine.variables)
+            stage.run.executor.commands.variables.update(engine.variables)
             yield
 
     async def _start_services(self, run: Run, testbed: LiveTestbed) -> RunningServices:

@@ -216,8 +216,8 @@ class Stage:
         """Keep the running tests from doing anything during the `with` body."""
         async with AsyncExitStack() as paused:
             if tests.local:
-                self.run.executor.local_commands.set_paused(is_paused=True)
-                paused.callback(self.run.executor.local_commands.set_paused, is_paused=False)
+                self.run.executor.commands.local_commands.set_paused(is_paused=True)
+                paused.callback(self.run.executor.commands.local_commands.set_paused, is_paused=False)
             if self.engine:
                 await self.engine.set_paused(is_paused=True)
                 paused.push_async_callback(self.engine.set_paused, is_paused=False)
@@ -238,9 +238,9 @@ class Stage:
     async def _prepare_tests(self, tests: model.ExecStep) -> None:
         if self.junit is None:
             guard = self.engine.prefix if self.engine else ()
-            self.run.executor.local_commands.prefix = *guard, *self._place.prefix
+            self.run.executor.commands.local_commands.prefix = *guard, *self._place.prefix
             if not tests.local and self._options.tester not in self.project.idle:
-                self.run.executor.exec_variables[OUTSIDE_VARIABLE] = OUTSIDE_VALUE
+                self.run.executor.commands.variables[OUTSIDE_VARIABLE] = OUTSIDE_VALUE
             self.junit = JUnitFiles(self.run.docker, tests, self._options.test_report)
             try:
                 await self.junit.start(self._place.root)
@@ -301,7 +301,7 @@ class Stage:
         """Run all tests, or ``only`` some. Learn when each one runs, and which requests stay inside them."""
         if self.plugins is None or "" not in tests:
             return await self.run_tests(tests, limit_s, without)
-        docker, variables = self.run.docker, self.run.executor.exec_variables
+        docker, variables = self.run.docker, self.run.executor.commands.variables
         await self.plugins.begin_run(docker, self.containers_with_tests, only)
         variables.update(added := await self.plugins.variables_of_command(docker, tests[""].container))
         try:

@@ -233,7 +233,7 @@ class SimulatedProject:
 
         run = Run(scenario, testbed)
         run.executor.allow_local_commands()
-        run.executor.local_commands = UsersMachine(self, connect, has_view)
+        run.executor.commands.local_commands = UsersMachine(self, connect, has_view)
         if self.busy_until_s:
             busy = InfrastructureSlowdown(0, self.busy_until_s, "this machine was busy", "wait", is_load=True)
             run.parties.slowdowns.record(busy)

@@ -177,7 +177,7 @@ def test_an_assertion_that_fails_beside_a_view_must_fail_on_the_first_copy(place
 
     async def with_assertion(run):
         result = await check(run)
-        if not (started(project) and run.executor.local_commands.has_view in places):
+        if not (started(project) and run.executor.commands.local_commands.has_view in places):
             return result
         await asyncio.sleep(2)  # the first copy has run out of work by then
         return mock.Mock(

@@ -31,6 +31,7 @@ from shoal.engines.guest.messages import (
     Stopped,
     Unplayable,
 )
+from shoal.engines.guest.run_files import messages_for
 from shoal.engines.live.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.engines.live.folder_copies import copy_data_folders
 from shoal.engines.live.images.hosts import HostImages, ImageTransferFailed
@@ -160,7 +161,7 @@ async def _deploy_and_play(
             player.call_on_progress(lambda at, operations: device.send(Reached(at, operations)))
             with copy_data_folders(testbed, recording.copies, request.variation.copied):
                 result = await player.play()
-        result = replace(result, notes=(*notes, *result.notes))
+        files, result = result.files, replace(result, notes=(*notes, *result.notes), files=())
         journal, status = recording.journal, stop.kernel_status()
         times = recording.origin, journal.begin, journal.now
         played = Played(
@@ -173,6 +174,8 @@ async def _deploy_and_play(
             tuple(recording.copies),
             tuple(deployment.docker.found_passwords.items()),
         )
+        for message in messages_for(files):
+            device.send(message)
         if request.variation.sends_files:
             device.send(mounts.written_files())
         device.send(played)

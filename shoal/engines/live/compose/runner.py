@@ -40,6 +40,7 @@ from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
 from shoal.engines.live.compose.waiting_program import idle_definition
 from shoal.engines.live.images.wanted import read_dockerfiles
 from shoal.engines.live.testbed import LiveTestbed
+from shoal.node.model.mount import OUT_LABEL
 from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
@@ -321,6 +322,8 @@ class ComposeProjectRunner:
             # Each replica has a name of its own, so each needs its own file. The last call starts them all.
             replica = replica_definition_for_host(self.project, service, [*replicas].index(name) + 1)
             replica = idle_definition(replica) if service in self.project.idle else replica
+            if docker.gives_out_folders:
+                replica["labels"] = {**replica["labels"], OUT_LABEL: ""}
             options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
             options += ["--detach" if count == len(here) else "--no-start"]
             if count > 1:
