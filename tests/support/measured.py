@@ -34,3 +34,19 @@ def result_of(samples, faults=(), names=("fetch",), world="live", seed=0, **fiel
         faults=tuple(faults),
         **fields,
     )
+
+
+def open_loop(answer, rate=100, lasts=10.0):
+    """Return requests at a fixed rate. ``answer`` maps the time of sending to (took_s, ok)."""
+    return [request(at, *answer(at)) for at in (number / rate for number in range(round(rate * lasts)))]
+
+
+def closed_loop(answer, clients=1, pause_s=0.005, lasts=10.0):
+    """Return the requests of clients that each wait for their answer."""
+    samples = []
+    for client in range(clients):
+        at = client * pause_s / clients
+        while at < lasts:
+            samples.append(request(at, *answer(at)))
+            at = samples[-1].ended + pause_s
+    return samples
