@@ -76,18 +76,19 @@ class TaskScope:
         return len(self._tasks)
 
     def start[Result](
-        self, work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = ()
+        self, work: Coroutine[Any, Any, Result], name: str, *, raises: Errors = (), is_eager: bool = False
     ) -> asyncio.Task[Result]:
         """Start a coroutine as a background task, which is cancelled when this task group is closed.
 
         Exception types in ``raises`` are not reported as failures; whoever awaits the task must handle them.
         If the group is already closing, no task is started, and CancelledError is raised.
+        With ``is_eager``, the coroutine runs at once, up to its first wait.
         """
         if self.is_closed:
             work.close()
             assert asyncio.current_task() in self._tasks, f"{name} started in a scope that has ended"
             raise asyncio.CancelledError
-        task = asyncio.get_running_loop().create_task(work, name=name)
+        task = asyncio.get_running_loop().create_task(work, name=name, eager_start=is_eager)
         self._tasks[task] = None
         task.add_done_callback(partial(self._on_task_done, raises))
         return task

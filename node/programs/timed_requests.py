@@ -1,4 +1,4 @@
-"""Sends a ping, a DNS query or an HTTP request from a container without starting a process, and times it.
+"""Sends a ping, a DNS query or an HTTP request from a container without starting a process.
 
 It acts like ping, nslookup, wget and nc of BusyBox, which a scenario runs where this module cannot.
 """
@@ -7,15 +7,16 @@ import asyncio
 import contextlib
 import os
 import random
+from functools import lru_cache
 from urllib.parse import quote, urljoin, urlsplit
 
 import dns.rcode
-import msgspec
 
 from ..interfaces import Clock, ProgramConnection
-from ..model.timed_request import TimedRequest, TimedResult
-from ..stack.client_sockets import ClientSockets, NoSocket
+from ..model.timed_request import NEEDS_COMMAND, TIMED_OUT, RequestFailure, TimedRequest
+from ..stack.client_sockets import ClientConnection, ClientSockets, NoSocket
 from ..tasks import TaskScope
+from .connection_pool import ConnectionPool, Origin
 from .http_response import BadResponse, ResponseReader
 from .resolve import NameNotResolved, NameResolver, is_ip_address, reverse_dns_name
 
@@ -26,6 +27,11 @@ REDIRECTS_MAX = 16
 """Both are those of BusyBox's wget, so that a request ends alike with and without a process."""
 LINGER_S = 0.1
 """How long to let the server close first. Whoever does holds its port for a minute, and a client has few."""
+LOOKUP_FRESH_S = 0.01
+"""Kept connections that open within this time share a lookup. In an outage, every request opens one."""
+IDEMPOTENT = (b"GET ", b"HEAD ", b"PUT ", b"DELETE ", b"OPTIONS ")
+"""These requests are repeated if a server closes a kept connection without a word (RFC 9110, 9.2.2)."""
+URLS_REMEMBERED_MAX = 256
 
 
 class _Failed(Exception):
@@ -39,25 +45,40 @@ class _NeedsProgram(Exception):
 class TimedClient:
     """Sends requests through the sockets of one container."""
 
-    def __init__(self, sockets: ClientSockets, clock: Clock, rng: random.Random, tasks: TaskScope) -> None:
+    def __init__(
+        self, sockets: ClientSockets, clock: Clock, rng: random.Random, tasks: TaskScope, idle_max: int
+    ) -> None:
+        """The client keeps up to ``idle_max`` connections. With 0, each request opens its own."""
         self._sockets, self._clock, self._tasks = sockets, clock, tasks
         self._resolver = NameResolver(sockets, rng)
+        self._pool, self._keeps_connections = ConnectionPool(idle_max), idle_max > 0
+        self._lookups: dict[str, tuple[asyncio.Task[str], float]] = {}
+        """The latest lookup of each name, and when it began."""
 
-    async def send(self, request: TimedRequest) -> TimedResult:
-        """Send a request, and return its result with the time from its lookup to the end of its answer."""
-        send = {"ping": self._ping, "resolve": self._resolve, "fetch": self._fetch}[request.kind]
-        began = self._clock.now()
+    def close(self) -> None:
+        """Close the kept connections."""
+        self._pool.close()
+
+    async def send(self, request: TimedRequest, timeout_s: float) -> RequestFailure | None:
+        """Send a request, and return why it has failed; None if it has succeeded. Raises NoSocket."""
         try:
-            result = await send(request)
+            match request.kind:
+                case "ping":
+                    await self._ping(request.to, timeout_s)
+                case "resolve":
+                    await self._resolve(request.to, timeout_s)
+                case "fetch":
+                    async with asyncio.timeout(timeout_s):
+                        if request.message:
+                            return await self._send_message(request)
+                        await self._download(request.to)
         except _Failed as error:
-            result = TimedResult(error=str(error))
+            return RequestFailure("error", str(error))
         except TimeoutError:
-            result = TimedResult(is_timeout=True)
-        except NoSocket:
-            result = TimedResult(needs_command="now")
+            return TIMED_OUT
         except _NeedsProgram:
-            result = TimedResult(needs_command="always")
-        return msgspec.structs.replace(result, id=request.id, began=began, took_s=self._clock.now() - began)
+            return NEEDS_COMMAND
+        return None
 
     async def _address_of(self, name: str, program: str, version: int = 0) -> str:
         try:
@@ -65,47 +86,47 @@ class TimedClient:
         except NameNotResolved:
             raise _Failed(f"{program}: bad address '{name}'") from None
 
-    async def _ping(self, request: TimedRequest) -> TimedResult:
-        async with asyncio.timeout(request.timeout_s + LOOKUP_GRACE_S):
-            address = await self._address_of(request.to, "ping")
+    async def _ping(self, to: str, timeout_s: float) -> None:
+        async with asyncio.timeout(timeout_s + LOOKUP_GRACE_S):
+            address = await self._address_of(to, "ping")
         try:
-            async with asyncio.timeout(request.timeout_s):
+            async with asyncio.timeout(timeout_s):
                 await self._sockets.ping(address)
         except TimeoutError:
             raise _Failed("1 packets transmitted, 0 packets received, 100% packet loss") from None
         except OSError as error:
             raise _Failed(f"ping: sendto: {_reason(error)}") from None
-        return TimedResult()
 
-    async def _resolve(self, request: TimedRequest) -> TimedResult:
+    async def _resolve(self, to: str, timeout_s: float) -> None:
         settings, error = self._resolver.read_settings(), ""
-        if is_ip_address(request.to):
-            kind, names = "PTR", [reverse_dns_name(request.to)]
+        if is_ip_address(to):
+            kind, names = "PTR", [reverse_dns_name(to)]
         else:
-            kind, names = "A", settings.names_to_try(request.to)
-        async with asyncio.timeout(request.timeout_s + LOOKUP_GRACE_S):
+            kind, names = "A", settings.names_to_try(to)
+        async with asyncio.timeout(timeout_s + LOOKUP_GRACE_S):
             for name in names:
                 if (response := await self._resolver.query(name, kind, settings.servers)) is None:
                     raise _Failed(";; connection timed out; no servers could be reached")
                 if response.rcode() == dns.rcode.NOERROR:
-                    return TimedResult()
+                    return
                 error = f"** server can't find {name}: {dns.rcode.to_text(response.rcode())}"
         raise _Failed(error)
 
-    async def _fetch(self, request: TimedRequest) -> TimedResult:
-        async with asyncio.timeout(request.timeout_s):
-            if not request.message:
-                return await self._download(request.to)
-            host, port, _ = _split_url(request.to)
-            response, error = await self._exchange(host, port, request.message, "nc")
+    async def _send_message(self, request: TimedRequest) -> RequestFailure | None:
+        origin, _ = _split_url(request.to, keeps_connection=self._keeps_connections)
+        response, error = await self._exchange(origin, request.message.encode(), "nc")
         if not response.status:
             raise _Failed("the connection ended without an HTTP response")
-        error = error and "the connection ended in the middle of the response"
-        return TimedResult(status_line=response.status_line, error=error)
+        if response.status not in request.statuses:
+            return RequestFailure("status", response.status_line)
+        if error:
+            raise _Failed("the connection ended in the middle of the response")
+        return None
 
-    async def _download(self, url: str) -> TimedResult:
+    async def _download(self, url: str) -> None:
         for _ in range(REDIRECTS_MAX):
-            response, error = await self._exchange(*_split_url(url), "wget")
+            origin, message = _split_url(url, keeps_connection=self._keeps_connections)
+            response, error = await self._exchange(origin, message, "wget")
             if response.status in REDIRECTS and (location := response.headers.get("location")):
                 try:
                     url = urljoin(url, location)
@@ -114,32 +135,62 @@ class TimedClient:
                 continue
             if response.status >= 300:
                 error = f"server returned error: {response.status_line}"
-            return TimedResult(status_line=response.status_line, error=error and f"wget: {error}")
+            if error:
+                raise _Failed(f"wget: {error}")
+            return
         raise _Failed("wget: too many redirections")
 
-    async def _exchange(self, host: str, port: int, message: str, program: str) -> tuple[ResponseReader, str]:
-        """Send a request on a new connection, and read the response. Return it, and why it is not whole."""
-        stream = await self._connect(host, port, program)
-        response = ResponseReader(stream, is_head=message.startswith("HEAD "))
-        with contextlib.ExitStack() as opened:
-            opened.callback(stream.close)
+    async def _exchange(self, origin: Origin, message: bytes, program: str) -> tuple[ResponseReader, str]:
+        """Send a request, and read the response. Return it, and why it is not whole."""
+        if (kept := self._pool.take(origin)) is not None:
+            response, error = await self._exchange_on(kept, origin, message)
+            if response.has_begun or not message.startswith(IDEMPOTENT):
+                return response, error
+        return await self._exchange_on(await self._connect(*origin, program), origin, message)
+
+    async def _exchange_on(
+        self, stream: ClientConnection, origin: Origin, message: bytes
+    ) -> tuple[ResponseReader, str]:
+        response, is_whole = ResponseReader(stream, is_head=message.startswith(b"HEAD ")), False
+        try:
             with contextlib.suppress(OSError):  # a server may answer and close without reading the whole body
-                await stream.write(message.encode())
-            try:
-                await response.read_head()
-                while await response.read():
-                    pass
-            except BadResponse as error:
-                return response, str(error)
-            except OSError as error:
-                step = "read error" if response.status else "error getting response"
-                return response, f"{step}: {_reason(error)}"
-            close = opened.pop_all().close
-            self._tasks.start(_wait_for_end(stream), "end of a request").add_done_callback(lambda _: close())
+                await stream.write(message)
+            await response.read_head()
+            while await response.read():
+                pass
+            is_reusable = self._keeps_connections and await response.prepare_reuse()
+            is_whole = True
+        except BadResponse as error:
+            return response, str(error)
+        except OSError as error:
+            step = "read error" if response.status else "error getting response"
+            return response, f"{step}: {_reason(error)}"
+        finally:
+            if not is_whole:
+                stream.close()
+        if is_reusable:
+            self._pool.keep(origin, stream)
+        else:
+            ending = self._tasks.start(_wait_for_end(stream), "end of a request")
+            ending.add_done_callback(lambda _: stream.close())
         return response, ""
 
-    async def _connect(self, host: str, port: int, program: str) -> ProgramConnection:
-        address = await self._address_of(host, program)
+    async def _shared_address_of(self, host: str, program: str) -> str:
+        """Look up a name, unless another connection has just begun to."""
+        now = self._clock.now()
+        self._lookups = {name: one for name, one in self._lookups.items() if now - one[1] < LOOKUP_FRESH_S}
+        if host not in self._lookups:
+            lookup = self._tasks.start(self._address_of(host, program), "lookup", raises=(_Failed, NoSocket))
+            self._lookups[host] = lookup, now
+        lookup = self._lookups[host][0]
+        await asyncio.wait([lookup])
+        if isinstance(error := lookup.exception(), _Failed):
+            raise _Failed(*error.args)  # a shared exception would collect the tracebacks of all its requests
+        return lookup.result()
+
+    async def _connect(self, host: str, port: int, program: str) -> ClientConnection:
+        look_up = self._shared_address_of if self._keeps_connections else self._address_of
+        address = await look_up(host, program)
         try:
             try:
                 return await self._sockets.connect(address, port)
@@ -156,7 +207,8 @@ class TimedClient:
             raise _Failed(f"{program}: can't connect to remote host ({address}): {_reason(error)}") from None
 
 
-def _split_url(text: str) -> tuple[str, int, str]:
+@lru_cache(URLS_REMEMBERED_MAX)
+def _split_url(text: str, *, keeps_connection: bool) -> tuple[Origin, bytes]:
     """Return the host and the port of a URL, and the request that gets it. Raises _NeedsProgram."""
     try:
         url = urlsplit(text)
@@ -166,8 +218,9 @@ def _split_url(text: str) -> tuple[str, int, str]:
     if url.scheme != "http" or not url.hostname or url.username is not None:
         raise _NeedsProgram
     target = quote((url.path or "/") + (url.query and f"?{url.query}"), safe="%/?:@!$&'()*+,;=[]{}|^")
-    head = f"GET {target} HTTP/1.1\r\nHost: {url.netloc}\r\nUser-Agent: Wget\r\nConnection: close\r\n\r\n"
-    return url.hostname, port, head
+    closing = "" if keeps_connection else "Connection: close\r\n"
+    head = f"GET {target} HTTP/1.1\r\nHost: {url.netloc}\r\nUser-Agent: Wget\r\n{closing}\r\n"
+    return (url.hostname, port), head.encode()
 
 
 async def _wait_for_end(stream: ProgramConnection) -> None:

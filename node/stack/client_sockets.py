@@ -35,6 +35,14 @@ class DatagramSocket(Protocol):
         """Close the socket."""
 
 
+class ClientConnection(ProgramConnection, Protocol):
+    """A TCP connection of a client."""
+
+    @property
+    def is_readable(self) -> bool:
+        """Whether data, the end of the stream or an error has arrived."""
+
+
 class ClientSockets(Protocol):
     """Opens sockets in a container, and reads its files in /etc. Each method may raise NoSocket."""
 
@@ -51,7 +59,7 @@ class ClientSockets(Protocol):
     async def open_udp(self, *, has_ipv6: bool) -> DatagramSocket:
         """Open a UDP socket for IPv4, and with ``has_ipv6`` for both versions. Raises OSError."""
 
-    async def connect(self, address: str, port: int) -> ProgramConnection:
+    async def connect(self, address: str, port: int) -> ClientConnection:
         """Open a TCP connection. Raises OSError."""
 
     async def ping(self, address: str) -> None:
@@ -88,7 +96,7 @@ class EmulatedClientSockets:
             raise
         return opened
 
-    async def connect(self, address: str, port: int) -> ProgramConnection:
+    async def connect(self, address: str, port: int) -> ClientConnection:
         return await streams.connect(self._namespace, self._owned, (address, port), "", 0)
 
     async def ping(self, address: str) -> None:

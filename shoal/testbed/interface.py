@@ -304,7 +304,7 @@ class Testbed(HostController, Protocol):
     async def open_requests(self, node: str, container: str) -> ExecStreams:
         """Open a channel on which a node takes requests to send from a container, and reports their results.
 
-        node/api/routes/timed_requests.py has the protocol. Raises EngineApiError and Unsupported.
+        node/api/routes/timed_requests.py has the protocol. Raises EngineApiError.
         """
 
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:

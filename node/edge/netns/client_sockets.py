@@ -18,6 +18,7 @@ from .name_sockets import DATAGRAM_BYTES_MAX
 
 BATCH = 16
 """How many sockets of a kind the keeper opens at once. A call to it takes longer than a fast request."""
+READ_BYTES_MAX = 65_536
 FILE_BYTES_MAX = 1 << 20
 """A container can write to its files in /etc, so only their beginning is read."""
 FILE_FRESH_S = 0.05
@@ -66,8 +67,10 @@ class KernelClientSockets:
     async def open_udp(self, *, has_ipv6: bool) -> _KernelDatagramSocket:
         return _KernelDatagramSocket(await self._take(UDP6 if has_ipv6 else UDP))
 
-    async def connect(self, address: str, port: int) -> SocketStream:
-        return await SocketStream.connect(await self._take(TCP6 if ":" in address else TCP), (address, port))
+    async def connect(self, address: str, port: int) -> _KernelConnection:
+        opened = await self._take(TCP6 if ":" in address else TCP)
+        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return await _KernelConnection.connect(opened, (address, port))
 
     async def ping(self, address: str) -> None:
         kind = PING6 if ":" in address else PING
@@ -104,6 +107,50 @@ class KernelClientSockets:
         for stock in self._stock.values():
             while stock:
                 stock.pop().close()
+
+
+class _KernelConnection(SocketStream):
+    """Implements ClientConnection. The event loop watches it between reads, too.
+
+    That saves two system calls for each response, and shows when a server closes an idle connection.
+    """
+
+    def __init__(self, connection: socket.socket) -> None:
+        super().__init__(connection)
+        self._received: bytes | OSError | None = None
+        self._waiter: asyncio.Future[None] | None = None
+        self._is_watched = False
+
+    @property
+    def is_readable(self) -> bool:
+        return self._received is not None
+
+    async def read(self, bytes_max: int = READ_BYTES_MAX) -> bytes:
+        if self._received is None:
+            if not self._is_watched:
+                self._is_watched = True
+                self._loop.add_reader(self._socket, self._on_readable, bytes_max)
+            self._waiter = self._loop.create_future()
+            await self._waiter
+        received, self._received = self._received, None
+        if isinstance(received, OSError):
+            raise received
+        assert received is not None, "only what has arrived ends the wait"
+        return received
+
+    def _on_readable(self, bytes_max: int) -> None:
+        if self._received is not None:  # nobody reads, so the rest stays in the kernel
+            self._is_watched = False
+            self._loop.remove_reader(self._socket)
+            return
+        try:
+            self._received = self._socket.recv(bytes_max)
+        except BlockingIOError:
+            return
+        except OSError as error:
+            self._received = error
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_result(None)
 
 
 class _KernelDatagramSocket:

@@ -40,14 +40,16 @@ def http_request_command(request: HttpRequest) -> tuple[str, ...]:
     return *connect, "-e", "busybox", "sh", "-c", SEND, "sh", format_request(request)
 
 
-def format_request(request: HttpRequest) -> str:
+def format_request(request: HttpRequest, *, keeps_connection: bool = False) -> str:
     """Return the text of a request that has `method`, `body` or `status`."""
     url, body = urlsplit(request.url), request.body or ""
     target = url.path or "/"
     if url.query:
         target += f"?{url.query}"
     target = quote(target, safe="%/?:@!$&'()*+,;=")
-    lines = [f"{request.effective_method} {target} HTTP/1.1", f"Host: {url.netloc}", "Connection: close"]
+    lines = [f"{request.effective_method} {target} HTTP/1.1", f"Host: {url.netloc}"]
+    if not keeps_connection:
+        lines.append("Connection: close")
     if body:
         is_json = body.lstrip().startswith(("{", "["))
         lines.append(f"Content-Type: application/{'json' if is_json else 'x-www-form-urlencoded'}")
@@ -62,22 +64,25 @@ def check_response(request: HttpRequest, response: str) -> None:
     head = _HEAD.match(response)
     if head is None:
         raise WrongResponse("the connection ended without an HTTP response")
-    status = check_status(request, head["line"].strip())
+    line = head["line"].strip()
+    if (status := _status_in(line)) not in request.good_statuses:
+        raise wrong_status(request, line)
     has_body = request.method != "HEAD" and status not in (204, 304)
     if has_body and not _is_body_complete(head["fields"].lower(), response[head.end() :]):
         raise WrongResponse("the connection ended in the middle of the response")
 
 
-def check_status(request: HttpRequest, line: str) -> int:
-    """Return the status in the first line of a response. Raises WrongResponse if it is not expected."""
-    status = int(line.split()[1][:3])
-    if request.expected_statuses and status not in request.expected_statuses:
-        raise WrongResponse(
-            f"server returned {line}, not {' or '.join(map(str, request.expected_statuses))}", status
+def wrong_status(request: HttpRequest, line: str) -> WrongResponse:
+    """Return the error for a response that begins with this line, and whose status is not expected."""
+    if expected := request.expected_statuses:
+        return WrongResponse(
+            f"server returned {line}, not {' or '.join(map(str, expected))}", _status_in(line)
         )
-    if not request.expected_statuses and status >= 400:
-        raise WrongResponse(f"server returned error: {line}", status)
-    return status
+    return WrongResponse(f"server returned error: {line}", _status_in(line))
+
+
+def _status_in(line: str) -> int:
+    return int(line.split()[1][:3])
 
 
 def _is_body_complete(fields: str, body: str) -> bool:

@@ -67,13 +67,19 @@ class SimulatedDockerClient:
     ) -> ExecStreams:
         """Start a command as `docker exec -i` does. Raises EngineApiError."""
         identity = await api.execs.create_interactive(partial(self.request, node), container, command)
+        return self._attach(node, api.execs.start(identity).path)
+
+    def open_requests(self, node: str, container: str) -> ExecStreams:
+        """Return a channel for requests that the node sends from a container. Raises CommandNotStarted."""
+        return self._attach(node, f"{api.containers.path_of(container)}/shoal-requests")
+
+    def _attach(self, node: str, path: str) -> ExecStreams:
+        """Return a channel to a route that takes over its connection. It ends at once if that refuses."""
         if (agent := self._world.hosts[node].agent) is None:
             raise CommandNotStarted(f"{node} went down")
 
         async def run_exec_session() -> None:
-            request = Request.from_request_target(
-                "POST", api.execs.start(identity).path, {"content-type": "application/json"}, b"{}"
-            )
+            request = Request.from_request_target("POST", path, {"content-type": "application/json"}, b"{}")
             if isinstance(answer := await agent.app.handle_request(request), HijackResponse):
                 with closing(answer), suppress(NodeError):  # the program has closed its stdin
                     await answer.talk(connection)

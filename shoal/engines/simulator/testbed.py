@@ -132,7 +132,7 @@ class SimulatedTestbed(WorldListener):
         return await self.clients.start_interactive_exec(node, container, command)
 
     async def open_requests(self, node: str, container: str) -> ExecStreams:
-        raise Unsupported("the simulator sends requests with commands, whose start takes no time")
+        return self.clients.open_requests(node, container)
 
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
         raise Unsupported("a ready client needs real programs: use a live cluster or the guest kernel")

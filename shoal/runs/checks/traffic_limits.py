@@ -12,22 +12,22 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.runs.checks.observations import RunObservations
 from shoal.runs.checks.parties import FailureCauseClassifier
 from shoal.runs.workload.traffic import (
-    SAMPLES_MAX,
+    TOO_MANY,
     FinishedTrafficSamples,
     describe_unsent_requests,
     sample_failure,
 )
 from shoal.scenario.results.failure_ids import names_up_to
-from shoal.scenario.results.outcomes import KEEPS_LIMITS, CheckOutcome, Claim
+from shoal.scenario.results.outcomes import KEEPS_LIMITS, RUN_IS_COMPLETE, CheckOutcome, Claim
 from shoal.scenario.results.samples import Sample
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage, percentile
 from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
 
-TOO_MANY = f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every"
-
 
 def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
     """Yield an outcome for each finished `traffic` entry that has `may_lose` or `latency`."""
+    if run.traffic.is_full:
+        yield RUN_IS_COMPLETE.unchecked(TOO_MANY)
     for traffic in run.traffic.finished:
         spec, verdict = traffic.spec, Verdict()
         # Except for a workload, the run has logged it at once if more failed than a fixed number allows.
@@ -43,15 +43,15 @@ def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckO
     if outcome.check != KEEPS_LIMITS or not outcome.verdict.findings:
         return outcome
     specs = {number: spec for number, spec in enumerate(run.scenario.traffic) if spec.name == outcome.subject}
-    samples = [sample for sample in run.traffic.samples if sample.traffic in specs]
+    samples: Sequence[Sample] = run.traffic.samples.of_traffic(*specs)
     for done in run.traffic.finished:
         if done.spec.model and done.spec.name == outcome.subject:
-            samples += done.samples
+            samples = [*samples, *done.samples]
     allowed = min((_allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
     if not run.scenario.accept:  # one finding is enough then
         allowed = math.inf
     verdict = replace(outcome.verdict, findings=())
-    doubts = [f"{outcome.subject}: {TOO_MANY}"] if len(run.traffic.samples) >= SAMPLES_MAX else []
+    doubts = [f"{outcome.subject}: {TOO_MANY}"] if run.traffic.is_full else []
     for finding in outcome.verdict.findings:
         if finding.names:  # a latency
             verdict += Verdict((finding,))

@@ -1,163 +1,244 @@
 """Sends the requests of one entry of `traffic`: by the container's host if it can, or else as commands.
 
-The start of a command takes far longer than a fast request. In the simulator, it takes no time.
+The start of a command takes far longer than a fast request. In the simulator, it takes no time. The schedule
+lies here, so every request that was due gets a result, even if its container or its host is gone.
 """
 
 import asyncio
 import itertools
-import time
-from typing import NamedTuple
+import math
+from collections.abc import Callable, Iterator
 
 import msgspec
+from msgspec import structs
 
 from shoal.docker.api.errors import EngineApiError
-from shoal.docker.deployment.commands import STARTING_S, wget_status
-from shoal.docker.deployment.http_exchange import WrongResponse, check_status, format_request
+from shoal.docker.deployment.commands import STARTING_S
 from shoal.docker.deployment.tracker import DockerClient
-from shoal.node.model.timed_request import TimedRequest, TimedResult
+from shoal.node.model.timed_request import (
+    NEEDS_COMMAND,
+    TIMED_OUT,
+    EndOfSeries,
+    RequestFailure,
+    Schedule,
+    Series,
+    TimedResult,
+)
+from shoal.node.programs.open_loop import BEHIND_S_MAX, ROUNDING_S, OpenLoop
 from shoal.node.tasks import TaskScope
+from shoal.runs.workload.request_forms import run_request_command, timed_request
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
 from shoal.system.machine.timeouts import NO_ANSWER
 from shoal.testbed.channel import ExecStreams
-from shoal.testbed.failure_facts import FailureFacts
 from shoal.testbed.interface import Outcome, Testbed
 
-BEHIND_S = 0.25
-"""A host that begins a request this much later than it was asked to cannot keep up."""
+PROCESSES_MAX = 64
+"""How many requests may be open while each is a real process."""
+LEAD_S = 0.005
+"""The first request is due this long after a real host is ready, so that the schedule reaches it in time."""
+RETRY_S = 0.05
+"""How often Shoal looks whether the client's container runs again."""
 IDLE_S = 3600.0
 """A read needs a timeout. After it, the next read begins, so any long time will do."""
-_RESULT = msgspec.json.Decoder(prepared(TimedResult))
+_RESULTS = msgspec.json.Decoder(prepared(list[TimedResult[RequestFailure]]))
 
-
-class SentRequest(NamedTuple):
-    """The outcome of a request, when it began, and how long it took."""
-
-    outcome: Outcome
-    at: float
-    took_s: float
-
-
-class _Channel(NamedTuple):
-    streams: ExecStreams
-    waiting: dict[int, asyncio.Future[TimedResult | None]]
+type RequestResult = TimedResult[RequestFailure | Outcome]
 
 
 class RequestSender:
-    """Sends the pings, DNS queries or HTTP requests of one entry of `traffic`."""
+    """Sends the pings, DNS queries or HTTP requests of one entry of `traffic`, and reports each result."""
 
     def __init__(
-        self, spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient, tasks: TaskScope
+        self,
+        spec: ScenarioTraffic,
+        testbed: Testbed,
+        docker: DockerClient,
+        tasks: TaskScope,
+        report: Callable[[float, RequestResult], None],
     ) -> None:
-        self._spec, self._testbed, self._docker, self._tasks = spec, testbed, docker, tasks
-        self._source = spec.source_containers[0]
-        self._request = _timed_request(spec)
-        self._ids = itertools.count(1)
-        self._channel: _Channel | None = None
-        self._opening = asyncio.Lock()
-        self.uses_commands = testbed.world == "simulated"
+        """``report`` gets the time at which a request was due, and its result."""
+        self.spec = spec
+        self._testbed, self._docker, self._tasks, self._report = testbed, docker, tasks, report
+        self._source, self._is_simulated = spec.source_containers[0], testbed.world == "simulated"
+        self.uses_commands = self._is_simulated and not (spec.rate or spec.keep_alive or spec.connections)
         """Whether all further requests are commands in the container."""
-        self._ran_process = False
-        self._behind_until = 0.0
+        self.server = 0
+        """The position in `to` of the server that has answered last, or of the one after a failed one."""
+        self._schedule = Schedule(
+            begins=testbed.now(),
+            every_s=float(spec.every_s),  # msgspec cannot encode the subclass
+            timeout_s=float(spec.timeout_s),
+            open_max=spec.connections_max,
+            server_count=len(spec.targets),
+        )
+        self._is_single = False
+        self._missed_count = 0
+        """How often in a row the host has taken no requests, although the container ran."""
+        self._until = math.inf
+        self._pass_on_end: Callable[[float], None] = lambda _: None
+        self._is_reported = bytearray()
+        """A flag for each number."""
+        self._first_open = 0
+        """All earlier requests are reported."""
 
-    @property
-    def is_strained(self) -> bool:
-        """Whether the latest request was a real process, or the host has just been behind."""
-        return self._ran_process or self._testbed.now() < self._behind_until
+    async def run(self, *, is_single: bool = False) -> None:
+        """Send requests until ``stop``, or only one. Return once all that were due have their results."""
+        self._is_single = is_single
+        if self.uses_commands:
+            self._begin(self._testbed.now())
+        while not self.uses_commands and self._has_more():
+            await self._send_by_host()
+            if not self.uses_commands and self._has_more():
+                await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
+        if self.uses_commands:
+            await self._send_by_commands()
 
-    async def send(self) -> SentRequest:
-        """Send one request, and wait for its end."""
-        if not self.uses_commands and (sent := await self._send_by_host()):
-            return sent
-        self._ran_process = self._testbed.world != "simulated"
-        at = self._testbed.now()
-        return self._ended_now(await self._run_command(), at)
+    def stop(self) -> None:
+        """Send no request that is not yet due."""
+        self._until = min(self._until, self._testbed.now())
+        self._pass_on_end(self._until)
 
-    def _ended_now(self, outcome: Outcome, at: float) -> SentRequest:
-        return SentRequest(outcome, at, self._testbed.now() - at)
+    def _begin(self, at: float) -> None:
+        """Fix the time of the first request, unless it is too late for that."""
+        if not self._is_reported and self._until == math.inf:
+            self._schedule = structs.replace(self._schedule, begins=at)
+            if self._is_single:
+                self._until = at + self._schedule.every_s / 2
 
-    async def _run_command(self) -> Outcome:
-        spec = self._spec
-        match spec.kind:
-            case "ping":
-                return await self._docker.ping(self._source, spec.to, spec.timeout_s)
-            case "resolve":
-                return await self._docker.resolve_dns_name(self._source, spec.to, spec.timeout_s)
-            case "fetch":
-                return await self._docker.send_http_request(self._source, spec.http_request, spec.timeout_s)
+    # -- which requests are left ------------------------------------------------------------------
 
-    async def _send_by_host(self) -> SentRequest | None:
-        """Let the host send a request. Return None if it cannot: a command then works, or tells why not."""
-        if (placed := self._docker.containers.get(self._source)) is None:
-            return None
-        at, asked, limit_s = self._testbed.now(), time.monotonic(), self._spec.timeout_s + STARTING_S
+    def _unreported(self) -> Iterator[int]:
+        flags = self._is_reported
+        return (n for n in itertools.count(self._first_open) if n >= len(flags) or not flags[n])
+
+    def _next_due(self) -> float:
+        self._first_open = next(self._unreported())
+        return self._schedule.due(self._first_open)
+
+    def _has_more(self) -> bool:
+        return self._next_due() < self._until - ROUNDING_S
+
+    def _on_result(self, result: RequestResult) -> None:
+        flags = self._is_reported
+        if result.number >= len(flags):
+            flags.extend(bytes(result.number + 1 - len(flags)))
+        flags[result.number] = True
+        self.server = result.server
+        if result.failure is not None:
+            self.server = (result.server + 1) % self._schedule.server_count
+        self._report(self._schedule.due(result.number), result)
+
+    def _fail_due_requests(self, failure: Outcome, due_by: float, *, were_open: bool) -> None:
+        """Report a failure for each request without a result that was due by this time."""
+        server = self.server
+        for number in self._unreported():
+            due = self._schedule.due(number)
+            if due > due_by or due >= self._until - ROUNDING_S:
+                break
+            self._on_result(TimedResult(number, due_by - due if were_open else 0.0, 0.0, server, failure))
+
+    # -- by commands ------------------------------------------------------------------------------
+
+    async def _send_by_commands(self) -> None:
+        schedule = structs.replace(self._schedule, first_server=self.server)
+        if not self._is_simulated:
+            schedule = structs.replace(schedule, open_max=min(schedule.open_max, PROCESSES_MAX))
+        is_limit_own = schedule.open_max < self._schedule.open_max
+        loop = OpenLoop(
+            schedule, self._testbed, self._run_command, self._on_result, is_limit_own=is_limit_own
+        )
+        loop.end_at(self._until)
+        self._pass_on_end = loop.end_at
+        await loop.run(self._unreported(), self._tasks)
+
+    async def _run_command(self, server: int, timeout_s: float) -> RequestFailure | Outcome | None:
+        outcome = await run_request_command(self._docker, self.spec, server, timeout_s)
+        if timeout_s < self.spec.timeout_s and outcome.facts and outcome.facts.cause == "timeout":
+            return TIMED_OUT  # its words would name only the time that was left
+        return outcome if outcome.code else None
+
+    # -- by the host ------------------------------------------------------------------------------
+
+    async def _send_by_host(self) -> None:
+        """Let the host send requests for as long as it can. If it cannot, report why."""
+        placed = self._docker.containers.get(self._source)
+        if placed is None or (streams := await self._open_channel(placed.node)) is None:
+            await self._report_why_not_running()
+            return
+        node, self._missed_count = placed.node, 0
         try:
-            async with timeouts.timeout(limit_s):
-                result = await self._ask(await self._open_channel(placed.node))
-        except EngineApiError:
-            return None
+            async with asyncio.timeout(None) as limit:
+                self._hand_over(streams, limit)
+                await self._read_results(streams)
+            is_up = node in self._docker.living
+            failure = Outcome(-1, f"{self._source} or its host has stopped" if is_up else f"{node} is down")
         except TimeoutError:
-            return self._ended_now(Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True), at)
-        if result is None:
-            is_up = placed.node in self._docker.living
-            text = f"{self._source} or its host has stopped" if is_up else f"{placed.node} is down"
-            return self._ended_now(Outcome(-1, text), at)
-        if result.needs_command:
-            self.uses_commands |= result.needs_command == "always"
-            return None
-        # The hosts of a scenario run on this machine, and so share its monotonic clock.
-        waited_s = max(0.0, min(result.began, time.monotonic() - result.took_s) - asked)
-        self._ran_process = False
-        if waited_s > BEHIND_S:
-            self._behind_until = max(self._behind_until, at + waited_s + BEHIND_S)
-        return SentRequest(self._outcome_of(result), at + waited_s, result.took_s)
-
-    async def _open_channel(self, node: str) -> _Channel:
-        async with self._opening:
-            if self._channel is None or self._channel.streams.has_ended:
-                channel = self._channel = _Channel(await self._testbed.open_requests(node, self._source), {})
-                reading = self._tasks.start(_read_results(channel), f"results of {self._spec.name}")
-                reading.add_done_callback(lambda _: channel.streams.hang_up())
-            return self._channel
-
-    async def _ask(self, channel: _Channel) -> TimedResult | None:
-        """Hand a request to the host, and wait for its result. Return None if the channel ends first."""
-        request = msgspec.structs.replace(self._request, id=next(self._ids))
-        channel.waiting[request.id] = asyncio.get_running_loop().create_future()
-        channel.streams.send(msgspec.json.encode(request) + b"\n")
-        try:
-            return await channel.waiting[request.id]
+            failure = Outcome(-1, f"{NO_ANSWER} {self.spec.timeout_s + STARTING_S:g} s", is_late=True)
         finally:
-            del channel.waiting[request.id]
+            self._pass_on_end = lambda _: None
+            streams.hang_up()
+        if not self.uses_commands:
+            self._fail_due_requests(failure, self._testbed.now(), were_open=True)
 
-    def _outcome_of(self, result: TimedResult) -> Outcome:
-        """Return the outcome that the request would have had as a command."""
-        if result.is_timeout:
-            return Outcome(-1, f"{NO_ANSWER} {self._spec.timeout_s:g} s", facts=FailureFacts("timeout"))
-        if self._request.message and result.status_line:
-            try:
-                check_status(self._spec.http_request, result.status_line)
-            except WrongResponse as error:
-                return Outcome(1, str(error), status=error.status)
-        return Outcome(1, result.error, status=wget_status(result.error)) if result.error else Outcome(0, "")
+    async def _open_channel(self, node: str) -> ExecStreams | None:
+        """Return a channel to a host that is ready to send; None if the host or the container is not."""
+        try:
+            async with timeouts.timeout(STARTING_S):
+                streams = await self._testbed.open_requests(node, self._source)
+        except EngineApiError, TimeoutError:
+            return None
+        is_ready = False
+        try:
+            is_ready = await streams.read_until(b"\n", STARTING_S) is not None
+        finally:
+            if not is_ready:
+                streams.hang_up()
+        return streams if is_ready else None
 
+    def _hand_over(self, streams: ExecStreams, limit: asyncio.Timeout) -> None:
+        """Give the host the schedule, and its end once that is known. ``limit`` then bounds the wait."""
+        spec, now = self.spec, self._testbed.now()
+        # The hosts of a scenario run on this machine, and so share the clock of its event loop.
+        offset_s = asyncio.get_running_loop().time() - now
+        self._begin(now if self._is_simulated else now + LEAD_S)
+        series = Series(
+            schedule=structs.replace(
+                self._schedule, begins=self._schedule.begins + offset_s, first_server=self.server
+            ),
+            requests=tuple(timed_request(spec, server) for server in range(len(spec.targets))),
+            first=self._first_open,
+            keeps_connections=spec.keeps_connections,
+        )
+        lines = msgspec.json.encode(series) + b"\n"
 
-def _timed_request(spec: ScenarioTraffic) -> TimedRequest:
-    timeout_s = float(spec.timeout_s)  # msgspec cannot encode the subclass
-    if spec.kind != "fetch":
-        return TimedRequest(kind=spec.kind, to=spec.to, timeout_s=timeout_s)
-    request = spec.http_request
-    message = format_request(request) if request.explicit_option_names else ""
-    return TimedRequest(kind="fetch", to=request.url, timeout_s=timeout_s, message=message)
+        def end_line(at: float) -> bytes:
+            limit.reschedule(offset_s + self._testbed.now() + spec.timeout_s + BEHIND_S_MAX + STARTING_S)
+            return msgspec.json.encode(EndOfSeries(at + offset_s)) + b"\n"
 
+        streams.send(lines + end_line(self._until) if self._until < math.inf else lines)
+        self._pass_on_end = lambda at: None if limit.when() else streams.send(end_line(at))
 
-async def _read_results(channel: _Channel) -> None:
-    while (line := await channel.streams.read_until(b"\n", IDLE_S)) or not channel.streams.has_ended:
-        if line:
-            result = _RESULT.decode(line)
-            if (waiting := channel.waiting.get(result.id)) and not waiting.done():
-                waiting.set_result(result)
-    for waiting in channel.waiting.values():
-        if not waiting.done():
-            waiting.set_result(None)
+    async def _read_results(self, streams: ExecStreams) -> None:
+        """Report the host's results until it hangs up, or cannot send these requests."""
+        while (line := await streams.read_until(b"\n", IDLE_S)) or not streams.has_ended:
+            for result in _RESULTS.decode(line or b"[]"):
+                if result.failure == NEEDS_COMMAND:
+                    self.uses_commands = True
+                else:
+                    self._on_result(result)
+            if self.uses_commands:
+                return
+
+    async def _report_why_not_running(self) -> None:
+        """Fail the requests that are due with the error that a command gets."""
+        if self._next_due() > (asked := self._testbed.now()):
+            return
+        self._begin(self._schedule.begins)
+        outcome = await self._docker.execute(self._source, ("true",), STARTING_S, is_own=True)
+        if outcome.code < 0:
+            self._fail_due_requests(outcome, asked, were_open=False)
+        else:
+            self._missed_count += 1
+            self.uses_commands = self._missed_count > 1  # the first time, it may just have started

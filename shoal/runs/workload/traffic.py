@@ -3,37 +3,37 @@
 import asyncio
 import math
 import random
+from array import array
 from collections.abc import Callable, Collection, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.docker.deployment.commands import last_line
 from shoal.docker.deployment.tracker import DockerClient
+from shoal.node.model.timed_request import SKIPPED
 from shoal.node.tasks import TaskScope
 from shoal.runs.faults.record import FaultHistory
 from shoal.runs.workload.clients import WorkloadRunner
 from shoal.runs.workload.recording import WorkloadRecording
-from shoal.runs.workload.request_sender import RequestSender
+from shoal.runs.workload.request_forms import describe_failure
+from shoal.runs.workload.request_sender import RequestResult, RequestSender
 from shoal.runs.workload.settling import IsIntact, Unsettled
 from shoal.runs.workload.store_tracker import StoreObserver
-from shoal.scenario.results.samples import Sample, Samples
+from shoal.scenario.results.samples import SAMPLES_MAX, Failure, Sample, Samples
 from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
 from shoal.scenario.results.workload_samples import samples_of_workload
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.distance import request_allowance_s
+from shoal.scenario.schema.model import PauseStep
 from shoal.scenario.schema.values import Seconds
-from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
-from shoal.testbed.interface import Testbed, command_failure
+from shoal.testbed.failure_facts import FailureFacts
+from shoal.testbed.interface import Testbed
 
-OPEN_MAX = 2048
-"""The limit on outstanding requests for each traffic entry. Beyond it, requests are skipped."""
-STRAINED_OPEN_MAX = 64
-"""The limit while each request is a real process, or while the host cannot keep up."""
-SAMPLES_MAX = 200_000
-"""How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
-SAID_MAX = 200
-"""How many characters of an error message are kept."""
+TOO_MANY = f"the traffic has ended early, because a run keeps {SAMPLES_MAX:,} requests: send fewer"
+NOTICEABLE_S = 0.01
+"""A shorter delay is not worth a search for the pause that may have caused it."""
+_NO_FAILURE = Failure()
 
 
 def sample_failure(sample: Sample) -> FailureFacts:
@@ -42,11 +42,8 @@ def sample_failure(sample: Sample) -> FailureFacts:
 
 
 def describe_unsent_requests(name: str, count: int) -> str:
-    """Return the message that ``count`` requests were skipped, because too many others were unanswered."""
-    return (
-        f"{name}: {count:,} requests were not sent, because too many still waited "
-        "for their answers: choose a longer time for every"
-    )
+    """Return the message that Shoal was too slow to send ``count`` requests."""
+    return f"{name}: {count:,} requests were not sent, because Shoal could not keep up: choose a lower rate"
 
 
 class FinishedTrafficSamples(NamedTuple):
@@ -123,14 +120,12 @@ class BackgroundTrafficRunner:
         self._docker = docker
         self._faults = faults
         self._tasks = tasks
-        self._open: dict[int, dict[asyncio.Task[None], None]] = {}
         self._with_status: set[int] = set()
-        self._limited: dict[int, ScenarioTraffic] = {}
-        """The unfinished traffic with `may_lose` or `latency`."""
         self._senders: dict[int, RequestSender] = {}
-        self._waits_s: dict[int, list[float]] = {}
         self._with_samples: set[WorkloadRunner] = set()
         """The workloads that ``finished`` has."""
+        self._unfinished: dict[int, asyncio.Task[None]] = {}
+        """The task of each sender, which ends with its last request."""
         self._sending: dict[int, ScenarioTraffic] = {}
 
     def start(
@@ -151,8 +146,8 @@ class BackgroundTrafficRunner:
             spec = structs.replace(spec, timeout=Seconds(round(spec.timeout_s + distance_s, 3)))
         if not spec.model:
             self._sending[number], self.rates[number] = spec, RequestRate()
-            self._senders[number] = RequestSender(spec, self._testbed, self._docker, self._tasks)
-            self._tasks.start(self._send_periodically(number, spec), f"traffic {number}")
+            sender = self._senders[number] = self._new_sender(spec, partial(self._record, number, spec))
+            self._unfinished[number] = self._tasks.start(sender.run(), f"traffic {number}")
             return
         workload = WorkloadRunner(
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
@@ -165,6 +160,16 @@ class BackgroundTrafficRunner:
         workload.make_name_unique([other for other in self.workloads if not other.is_finished])
         self.workloads.append(workload)
         self._tasks.start(workload.run_clients(self.client_count, self._on_write), f"traffic {number}")
+
+    def _new_sender(
+        self, spec: ScenarioTraffic, report: Callable[[float, RequestResult], None]
+    ) -> RequestSender:
+        return RequestSender(spec, self._testbed, self._docker, self._tasks, report)
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the requests have ended because the run can keep no more."""
+        return len(self.samples) >= SAMPLES_MAX
 
     def _on_write(self, began: float, container: str) -> None:
         self.writes.record_success(began, container)
@@ -188,30 +193,9 @@ class BackgroundTrafficRunner:
         Return the `traffic` entries that were stopped, keyed by their index.
         """
         stopped, self._sending = self._sending, {}
+        for number in stopped:
+            self._senders[number].stop()
         return stopped
-
-    async def _send_periodically(self, number: int, spec: ScenarioTraffic) -> None:
-        begun, count = self._testbed.now(), 0
-        self._open[number] = {}
-        if spec.may_lose is not None or spec.latency:
-            self._limited[number] = spec
-        while number in self._sending:
-            # A timer can take longer than `every`, so several requests may be due.
-            due = math.floor((self._testbed.now() - begun) / spec.every_s) + 1
-            for index in range(count, count := max(count + 1, due)):
-                self._start_request(number, spec, begun + index * spec.every_s)
-            await self._testbed.sleep_until(begun + count * spec.every_s)
-
-    def _start_request(self, number: int, spec: ScenarioTraffic, due: float) -> None:
-        waiting, rate = self._open[number], self.rates[number]
-        rate.due += 1
-        is_full = len(waiting) >= (STRAINED_OPEN_MAX if self._senders[number].is_strained else OPEN_MAX)
-        if is_full or (len(self.samples) >= SAMPLES_MAX and number not in self._limited):
-            rate.unsent += 1
-            return
-        task = self._tasks.start(self._send_and_record(number, spec, due), f"traffic {number}")
-        waiting[task] = None
-        task.add_done_callback(waiting.pop)
 
     async def stop_and_do_final_reads(
         self,
@@ -221,9 +205,10 @@ class BackgroundTrafficRunner:
     ) -> None:
         """Stop all traffic, and let the workloads do their final reads.
 
-        Outstanding requests are awaited if their `traffic` entry limits failures or latency.
+        Open requests are awaited, because they are the slow ones.
         """
         self.stop_requests()
+        stopped = [*self._unfinished.items()]
         await asyncio.gather(
             *(
                 workload.stop_and_do_final_reads(unsettled, say, is_intact)
@@ -235,55 +220,77 @@ class BackgroundTrafficRunner:
             if workload.is_finished and workload.spec.has_limits and workload not in self._with_samples:
                 self._with_samples.add(workload)
                 self.finished.append(_finished_workload(workload.recording_so_far))
-        for number, spec in [*self._limited.items()]:
-            while self._open[number]:
-                await asyncio.wait([next(iter(self._open[number]))])
-            samples = [sample for sample in self.samples if sample.traffic == number]
-            overhead_s = 0.0
-            if spec.latency and self._senders[number].uses_commands:
-                overhead_s = await self._docker.overhead_s(spec.source_containers[0])
-            is_cut = len(self.samples) >= SAMPLES_MAX
-            lost, unsent = self._lost.get(number, 0), self.rates[number].unsent
-            waits_s = sorted(self._waits_s.pop(number, ()))
-            self.finished.append(
-                FinishedTrafficSamples(spec, samples, unsent, is_cut, overhead_s, lost, waits_s)
-            )
-            del self._limited[number]
+        for number, task in stopped:
+            await asyncio.wait([task])
+            spec = self._senders[number].spec
+            if self._unfinished.pop(number, None) and spec.has_limits:
+                self.finished.append(await self._finished_traffic(number, spec))
+
+    async def _finished_traffic(self, number: int, spec: ScenarioTraffic) -> FinishedTrafficSamples:
+        samples, overhead_s = self.samples.of_traffic(number), 0.0
+        if spec.latency and self._senders[number].uses_commands:
+            overhead_s = await self._docker.overhead_s(spec.source_containers[0])
+        lost, unsent = self._lost.get(number, 0), self.rates[number].unsent
+        waits_s = array("d", sorted(samples.column("wait_s")) if spec.latency else ())
+        return FinishedTrafficSamples(spec, samples, unsent, self.is_full, overhead_s, lost, waits_s)
 
     async def send_unrecorded_request(self, number: int) -> Sample:
         """Send one request, without recording or counting it."""
-        outcome, at, took_s = await self._senders[number].send()
-        good = outcome.code == 0
-        said = "" if good else last_line(outcome.text)[:SAID_MAX]
-        facts = NO_FACTS if good else command_failure(outcome)
+        regular, samples = self._senders[number], list[Sample]()
+        spec = regular.spec
+        sender = self._new_sender(spec, lambda *ended: samples.append(self._sample(number, spec, *ended)))
+        sender.server, sender.uses_commands = regular.server, regular.uses_commands
+        await sender.run(is_single=True)
+        regular.server = sender.server
+        return samples[0]
+
+    def _sample(self, number: int, spec: ScenarioTraffic, due: float, result: RequestResult) -> Sample:
+        failure = _NO_FAILURE if result.failure is None else describe_failure(spec, result.failure)
+        wait_s = result.wait_s
+        if wait_s > NOTICEABLE_S:
+            wait_s = max(0.0, wait_s - self._time_in_pauses(spec.source_containers[0], due, due + wait_s))
         return Sample(
             traffic=number,
-            at=at,
-            took_s=round(took_s, 9),
-            ok=good,
-            said=said,
-            status=outcome.status,
-            cause=facts.cause,
-            is_unknown=facts.is_unknown,
+            at=round(due, 9),
+            took_s=round(result.took_s, 9),
+            ok=result.failure is None,
+            said=failure.said,
+            status=failure.status,
+            cause=failure.cause,
+            is_unknown=failure.is_unknown,
+            wait_s=round(wait_s, 6),
+            server=result.server,
         )
 
-    async def _send_and_record(self, number: int, spec: ScenarioTraffic, due: float) -> None:
-        sample = await self.send_unrecorded_request(number)
-        wait_s = max(0.0, round(sample.at - due, 6))
-        if wait_s > max(spec.every_s, LATE_S):
-            self.rates[number].late += 1
-        if len(self.samples) < SAMPLES_MAX:
-            took_s = round(sample.took_s + wait_s, 9)
-            self.samples.append(structs.replace(sample, at=sample.at - wait_s, took_s=took_s, wait_s=wait_s))
-            if spec.latency:
-                self._waits_s.setdefault(number, []).append(wait_s)
-        if sample.status:
-            self._with_status.add(number)
+    def _time_in_pauses(self, container: str, since: float, until: float) -> float:
+        """Return how long a fault has paused a container's host in this period. That is no delay of Shoal."""
+        if (placed := self._docker.containers.get(container)) is None:
+            return 0.0
+        return sum(
+            max(0.0, min(until, math.inf if fault.ended is None else fault.ended) - max(since, fault.began))
+            for fault in self._faults.faults.values()
+            if isinstance(fault.step, PauseStep) and fault.step.node == placed.node
+        )
+
+    def _record(self, number: int, spec: ScenarioTraffic, due: float, result: RequestResult) -> None:
+        sample, rate = self._sample(number, spec, due, result), self.rates[number]
+        rate.due += 1
+        if result.failure == SKIPPED and sample.wait_s >= sample.took_s / 2:  # not by a pause of its host
+            rate.unsent += 1
+            return
+        if sample.wait_s > LATE_S and sample.wait_s > spec.every_s:
+            rate.late += 1
+        self.samples.append(sample)
+        if self.is_full:
+            for sender in self._senders.values():
+                sender.stop()
         if sample.ok:
             self.answers.record_success(sample.at, spec.source_containers[0])
-        else:
-            self._lost[number] = lost = self._lost.get(number, 0) + 1
-            if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:
-                how = "failed" if number in self._with_status else "got no answer"
-                what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
-                self._report(spec.name, f"{spec.name}: {what}: {sample.said}", sample_failure(sample))
+            return
+        if sample.status:
+            self._with_status.add(number)
+        self._lost[number] = lost = self._lost.get(number, 0) + 1
+        if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:
+            how = "failed" if number in self._with_status else "got no answer"
+            what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
+            self._report(spec.name, f"{spec.name}: {what}: {sample.said}", sample_failure(sample))

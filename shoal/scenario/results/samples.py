@@ -3,7 +3,9 @@
 import itertools
 import struct
 from abc import ABCMeta
-from collections.abc import Iterable, Iterator, Sequence
+from array import array
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, Literal, NamedTuple, overload
 
@@ -119,12 +121,7 @@ class Samples(msgspec.Struct, Sequence[Sample], metaclass=_SequenceMeta, dict=Tr
         chosen = bytes(map(bool, is_chosen))
         if all(chosen) and len(chosen) == len(self):
             return self
-        columns = {}
-        for name, pack in _PACKERS.items():
-            columns[name] = column = bytearray()
-            for value in itertools.compress(self.column(name), chosen):
-                column += pack(value)
-        return Samples(columns, [*self.failures])
+        return self._with_columns(lambda column: itertools.compress(column, chosen))
 
     def of_traffic(self, *numbers: int) -> Samples:
         """Return the samples of these entries of `traffic`. If there are no others, nothing is copied."""
@@ -134,11 +131,31 @@ class Samples(msgspec.Struct, Sequence[Sample], metaclass=_SequenceMeta, dict=Tr
         """Return the samples that have failed."""
         return self.where(not ok for ok in self.column("ok"))
 
+    def in_order(self) -> Samples:
+        """Return the samples sorted by ``at``, one second at a time so that little memory is needed."""
+        times, by_second = self.column("at"), defaultdict[int, array[int]](lambda: array("I"))
+        for index, at in enumerate(times):
+            by_second[int(at)].append(index)
+        order = array("I")
+        for second in sorted(by_second):
+            order.extend(sorted(by_second[second], key=times.__getitem__))
+        return self._with_columns(lambda column: map(column.__getitem__, order))
+
+    def _with_columns(self, change: Callable[[memoryview[Any]], Iterable[Any]]) -> Samples:
+        columns = {
+            name: bytearray(array(code.replace("?", "B"), change(self.column(name))))
+            for name, code in _FORMATS.items()
+        }
+        return Samples(columns, [*self.failures])
+
     def __len__(self) -> int:
         return len(self.columns["ok"])
 
     def __iter__(self) -> Iterator[Sample]:
         return map(self._sample, zip(*map(self.column, _FORMATS), strict=True))
+
+    def __reversed__(self) -> Iterator[Sample]:
+        return map(self._sample, zip(*(self.column(name)[::-1] for name in _FORMATS), strict=True))
 
     @overload
     def __getitem__(self, index: int) -> Sample: ...

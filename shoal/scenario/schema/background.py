@@ -19,6 +19,7 @@ from shoal.scenario.workload_models.table import FUNCTIONS, MODELS
 
 CLIENTS_MAX = 48
 """The most clients that all workloads of a run can have together."""
+CONNECTIONS = 2048
 SETTLE_S = 30.0
 READY_TRANSACTION_EVERY_S = 0.02
 READY_REGISTERS = 3
@@ -103,6 +104,10 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The HTTP body, sent as JSON if it begins with `{` or `[`, else as a form."""
     status: Statuses | None = None
     """The expected HTTP status; by default any below 400."""
+    keep_alive: bool | None = None
+    """Whether a `fetch` keeps its connections for later requests; by default only with `rate`."""
+    connections: int | None = None
+    """How many requests may be open at once; by default 2048. Further ones wait, until their timeout."""
     timeout: Seconds | None = None
     """After this time, a request has failed, and an operation is unknown. The default is 1s (2s in a
     workload), plus six times the longest round trip between sites."""
@@ -231,6 +236,16 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         if self.client:
             return 0.005
         return 0.1 if self.model else 1.0
+
+    @property
+    def keeps_connections(self) -> bool:
+        """Whether requests share connections: `keep_alive`, or its default."""
+        return self.rate is not None if self.keep_alive is None else self.keep_alive
+
+    @property
+    def connections_max(self) -> int:
+        """How many requests may be open at once: `connections`, or its default."""
+        return CONNECTIONS if self.connections is None else self.connections
 
     @property
     def timeout_s(self) -> float:

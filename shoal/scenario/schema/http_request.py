@@ -1,6 +1,6 @@
 """Defines the HTTP request that a scenario sends as background traffic, or in an `expect` step."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Literal, NamedTuple
 from urllib.parse import urlsplit
 
@@ -38,6 +38,11 @@ class HttpRequest(NamedTuple):
         """The HTTP status codes that the scenario expects, or an empty tuple if it does not specify any."""
         return (self.status,) if isinstance(self.status, int) else self.status or ()
 
+    @property
+    def good_statuses(self) -> Sequence[int]:
+        """The HTTP status codes with which the request succeeds."""
+        return self.expected_statuses or range(200, 400)
+
     def __str__(self) -> str:
         return self.address if self.effective_method == "GET" else f"{self.effective_method} {self.address}"
 
@@ -47,11 +52,12 @@ class HttpRequest(NamedTuple):
             yield "status", "write an HTTP status from 200 to 599, or a list of them"
         if self.body and ("\0" in self.body or len(self.body.encode()) > BODY_BYTES_MAX):
             yield "body", f"a body is text of at most {BODY_BYTES_MAX:,} bytes, without NUL"
-        if self.explicit_option_names and not self._is_plain_http():
+        if self.explicit_option_names and not self.is_plain_http():
             key = self.explicit_option_names[0]
             yield key, f'"{key}" needs an address such as web:8000/orders, without https or a user name'
 
-    def _is_plain_http(self) -> bool:
+    def is_plain_http(self) -> bool:
+        """Return whether the address is valid, and needs neither TLS nor a login."""
         try:
             url = urlsplit(self.url)
             return url.scheme == "http" and bool(url.hostname) and url.port != 0 and url.username is None

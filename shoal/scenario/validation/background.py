@@ -2,8 +2,9 @@
 
 from collections.abc import Collection, Iterator
 
+from shoal.scenario.results.samples import SAMPLES_MAX
 from shoal.scenario.schema.model import ALLOWANCES, FAILOVER, WRITE, Scenario, WaitStep
-from shoal.scenario.schema.planned import can_observe_successful_requests
+from shoal.scenario.schema.planned import can_observe_successful_requests, planned_duration_of
 from shoal.scenario.schema.roles import is_role, role_problems, step_role_problems, watch_problems
 from shoal.scenario.validation.limits import Problem
 from shoal.scenario.validation.traffic import CLIENTS_MAX, traffic_problems
@@ -36,6 +37,7 @@ def traffic_and_watch_problems(scenario: Scenario) -> Iterator[Problem]:
             yield ("traffic", number), "the scenario ends at once: give the workload time, as in lasts: 10s"
     if sum(traffic.client_count for traffic in scenario.traffic) > CLIENTS_MAX:
         yield ("traffic",), f"all workloads together have at most {CLIENTS_MAX} clients"
+    yield from _request_count_problems(scenario)
     for name, watch in scenario.watch.items():
         yield from ((("watch", name, key), reason) for key, reason in watch_problems(watch))
     for number, step in enumerate(scenario.timeline):
@@ -50,3 +52,17 @@ def traffic_and_watch_problems(scenario: Scenario) -> Iterator[Problem]:
         for role in filter(is_role, (*chaos.nodes, *chaos.containers)):
             for reason in role_problems(role, scenario.watch):
                 yield ("chaos", number), reason
+
+
+def _request_count_problems(scenario: Scenario) -> Iterator[Problem]:
+    """Refuse traffic that would send more requests than a run can keep."""
+    entries = [
+        traffic for traffic in scenario.traffic if not (traffic.model or any(traffic_problems(traffic)))
+    ]
+    per_s = sum(1 / traffic.every_s for traffic in entries)
+    lasts_s = max(
+        [planned_duration_of(scenario), *(chaos.until_s(scenario.lasts) for chaos in scenario.chaos)]
+    )
+    if per_s * lasts_s >= SAMPLES_MAX:
+        count = f"{per_s * lasts_s:,.0f} requests in {lasts_s:g} s"
+        yield ("traffic",), f"this makes {count}, and a run keeps fewer than {SAMPLES_MAX:,}: send fewer"

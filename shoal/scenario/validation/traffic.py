@@ -16,6 +16,8 @@ from shoal.scenario.workload_models.table import (
 )
 
 KEYS_MAX = 1000
+CONNECTIONS_MAX = 20_000
+"""A container has about 28,000 ports for its connections to one server."""
 RATE_MIN, RATE_MAX = 0.001, 100_000
 WORKLOAD_KEYS = (
     "clients",
@@ -61,11 +63,23 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
     if not isinstance(spec.source, str):
         yield ("from",), "only a workload runs in several containers: name one"
     if spec.kind == "fetch":
-        yield from (((key,), message) for key, message in spec.http_request.validation_errors())
+        yield from dict.fromkeys(_fetch_problems(spec))
     else:
         for key in spec.http_request.explicit_option_names:
             yield (key,), f'"{key}" belongs to an HTTP request: add "kind: fetch"'
+        if spec.keep_alive is not None:
+            yield ("keep_alive",), '"keep_alive" belongs to an HTTP request: add "kind: fetch"'
+    if not 1 <= spec.connections_max <= CONNECTIONS_MAX:
+        yield ("connections",), f"write 1 to {CONNECTIONS_MAX:,} connections"
     yield from _loss_and_latency_limit_problems(spec)
+
+
+def _fetch_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    for address in spec.targets:
+        request = spec.http_request._replace(address=address)
+        yield from (((key,), message) for key, message in request.validation_errors())
+        if spec.keep_alive and not request.is_plain_http():
+            yield ("keep_alive",), "Shoal keeps no connections with https or a user name: leave this out"
 
 
 def _rate_problems(spec: ScenarioTraffic) -> Iterator[str]:
@@ -126,6 +140,8 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
     model = MODELS[spec.model]
     for key, is_set in (
         ("kind", spec.kind != "ping"),
+        ("keep_alive", spec.keep_alive is not None),
+        ("connections", spec.connections is not None),
         *((key, True) for key in spec.http_request.explicit_option_names),
     ):
         if is_set:

@@ -1,6 +1,7 @@
 """Records the facts of a run, and applies the automatic checks to them."""
 
 import asyncio
+import itertools
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
@@ -26,6 +27,7 @@ from shoal.runs.workload.clients import WorkloadRunner
 from shoal.runs.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome, verdict_of
 from shoal.scenario.results.result import WatchAnswer
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.testbed.interface import Testbed
@@ -100,7 +102,7 @@ class ProgramObserver:
                 )
             self._of_last_end = await prober.watch_containers()
         else:  # the swarm has its own check of recovery, but that cannot see a request that is wrong
-            working = {sample.traffic for sample in traffic.samples if sample.ok}
+            working = set(itertools.compress(*map(traffic.samples.column, ("traffic", "ok"))))
             requests = {number: spec for number, spec in requests.items() if number not in working}
             if not requests:
                 return
@@ -230,10 +232,10 @@ class ProgramObserver:
     def _successes(self, steps: list[PlayedStep]) -> Iterator[Successes]:
         times: dict[tuple[str, str], list[float]] = {}
         specs = self.scenario().traffic
-        for sample in self.traffic.samples:
-            spec = specs[sample.traffic]
-            if sample.ok and spec.kind == "fetch":  # the kernel answers a ping, whatever the program does
-                times.setdefault((spec.source_containers[0], spec.target), []).append(sample.ended)
+        for (number, server), moments in _times_of_answers(self.traffic.samples).items():
+            spec = specs[number]
+            if spec.kind == "fetch":  # the kernel answers a ping, whatever the program does
+                times.setdefault((spec.source_containers[0], spec.targets[server]), []).extend(moments)
         for workload in self.traffic.workloads:
             for operation in workload.recording_so_far.operations:
                 if operation.outcome == "ok":
@@ -243,6 +245,18 @@ class ProgramObserver:
         for step, done in steps:
             if isinstance(step, model.ExpectStep) and step.fetches:
                 yield Successes(step.source, step.fetches, [done.ended], is_regular=False)
+
+
+def _times_of_answers(samples: Samples) -> dict[tuple[int, int], list[float]]:
+    """Return when requests have succeeded, by their entry and server; at most about once a millisecond."""
+    times: dict[tuple[int, int], list[float]] = {}
+    columns = map(samples.column, ("ok", "traffic", "server", "at", "took_s"))
+    for ok, number, server, at, took_s in zip(*columns, strict=True):
+        if ok:
+            moments = times.setdefault((number, server), [])
+            if not moments or abs(at + took_s - moments[-1]) > 0.0009:
+                moments.append(at + took_s)
+    return times
 
 
 def _changed_roles(answers: Iterable[WatchAnswer]) -> set[str]:

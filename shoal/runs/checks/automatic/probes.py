@@ -18,13 +18,13 @@ from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.runs.checks.automatic.comeback import WATCH_S_MAX, ComebackCheck, ContainerState, Pending
 from shoal.runs.checks.automatic.facts import Facts
 from shoal.runs.checks.automatic.programs import Program
+from shoal.runs.checks.automatic.request_attempts import RequestAttempts, attempt_of_request
 from shoal.runs.checks.automatic.watch_rules import check_same_at_end
 from shoal.runs.checks.automatic.works_again import Attempt, TrafficCheck, checks_of_reads
 from shoal.runs.observers.watches import WatchRecorder
 from shoal.runs.workload.clients import WorkloadRunner
 from shoal.runs.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.results.outcomes import CheckOutcome
-from shoal.scenario.results.result import Sample
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.swarm_steps import RemoveServiceStep, SwarmStep
@@ -182,7 +182,7 @@ class RecoveryProber:
         if check.outcome().state == "unchecked" and await self._start_sender(facts, check.sources[0]):
             check = replace(check, facts=await self.read_facts())
         if check.is_outdated():
-            check = replace(check, attempts=[*check.attempts, await send()])
+            check = _with_attempt(check, await send())
         return [(await self._repeat(check, send)).outcome()]
 
     async def _start_sender(self, facts: Facts, name: str) -> bool:
@@ -222,7 +222,7 @@ class RecoveryProber:
         while check.outcome().state not in ("held", "waived") and _running(check.facts, check.sources):
             is_last = deadline.is_over()
             latest = await attempt()
-            check = replace(check, attempts=[*check.attempts, latest])
+            check = _with_attempt(check, latest)
             if is_last and not latest.ok:
                 break
             if not (latest.ok or has_said):
@@ -251,6 +251,12 @@ class RecoveryProber:
             await self.testbed.sleep_until(self.testbed.now() + POLL_S)
 
 
+def _with_attempt(check: TrafficCheck, attempt: Attempt) -> TrafficCheck:
+    earlier = check.attempts
+    attempts = earlier.followed_by(attempt) if isinstance(earlier, RequestAttempts) else [*earlier, attempt]
+    return replace(check, attempts=attempts)
+
+
 def _running(facts: Facts, names: Sequence[str]) -> list[str]:
     return [name for name in names if name in facts.programs and facts.programs[name].is_running]
 
@@ -258,18 +264,14 @@ def _running(facts: Facts, names: Sequence[str]) -> list[str]:
 def _check_of_requests(
     facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
 ) -> TrafficCheck:
-    attempts = sorted(_attempt_of_request(sample) for sample in traffic.samples if sample.traffic == number)
+    attempts = RequestAttempts(traffic.samples.of_traffic(number).in_order())
     return TrafficCheck(
         facts=facts, spec=spec, name=spec.name, sources=spec.source_containers, attempts=attempts
     )
 
 
 async def _send_request(traffic: BackgroundTrafficRunner, number: int) -> Attempt:
-    return _attempt_of_request(await traffic.send_unrecorded_request(number))
-
-
-def _attempt_of_request(sample: Sample) -> Attempt:
-    return Attempt(sample.at, sample.ended, sample.ok, sample.said, sample.status, sample.is_unknown)
+    return attempt_of_request(await traffic.send_unrecorded_request(number))
 
 
 def _check_of_writes(facts: Facts, workload: WorkloadRunner) -> TrafficCheck:

@@ -8,6 +8,7 @@ import shoal
 from shoal.engines.simulator.kernel import call_server
 from shoal.engines.simulator.play import play
 from shoal.node.containers import execs
+from shoal.node.programs import open_loop
 from shoal.report.summary import summary
 from shoal.runs.workload import traffic
 from shoal.scenario.files.load import parse
@@ -169,14 +170,15 @@ def test_a_request_that_is_lost_in_the_last_moment_counts():
     assert "a request got no answer" in str(verdict)
 
 
-def test_requests_count_after_the_last_one_that_is_recorded(monkeypatch):
-    monkeypatch.setattr(traffic, "SAMPLES_MAX", 1)
-    result = played(CUT + "lasts: 9s\ntraffic: [{from: aa, to: bb, every: 1s, may_lose: 0}]")
-    assert (result.verdict.word, len(result.samples)) == ("failed", 1)
+def test_traffic_that_fills_the_record_leaves_the_run_undecided(monkeypatch):
+    monkeypatch.setattr(traffic, "SAMPLES_MAX", 2)
+    result = played(CUT + "lasts: 9s\ntraffic: [{from: aa, to: aa, every: 1s}]")
+    assert (result.verdict.word, len(result.samples)) == ("undecided", 2)
+    assert "the traffic has ended early" in str(result.undecided)
 
 
 def test_requests_that_were_not_sent_can_be_lost_ones(monkeypatch):
-    monkeypatch.setattr(traffic, "OPEN_MAX", 1)
+    monkeypatch.setattr(open_loop, "BEHIND_S_MAX", -1)
     verdict = played(CUT + "lasts: 5s\ntraffic: [{from: aa, to: bb, every: 100ms, may_lose: 1}]").verdict
     assert verdict.word == "undecided"
     assert "requests were not sent" in verdict.undecided[0]

@@ -16,7 +16,7 @@ from shoal.runs.workload import traffic
 from shoal.runs.workload.request_sender import RequestSender
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.failure_ids import digest_of_report
-from shoal.scenario.results.traffic_figures import Sample
+from shoal.scenario.results.samples import Sample
 
 PAIR = """
 title: Rate
@@ -42,19 +42,24 @@ def test_slow_answers_do_not_lower_the_rate():
     assert (rate["unsent"], rate["late"], "was not held" in told) == (0, 0, False)
 
 
-def test_skipped_requests_are_reported_without_a_limit(monkeypatch):
-    monkeypatch.setattr(traffic, "OPEN_MAX", 10)
-    rate, told = rate_and_summary(PAIR + SLOW + PINGS)
-    assert f"the rate was not held: of {rate['due']} requests, {rate['unsent']} were not sent" in told
-
-
-def test_requests_after_a_stall_are_sent_and_reported_as_late(monkeypatch):
+def stall(monkeypatch, since, until):
     sleep_until = SimulatedTestbed.sleep_until
 
     async def oversleep(self, at):
-        await sleep_until(self, 0.555 if 0.205 < at < 0.555 else at)
+        await sleep_until(self, until if since < at < until else at)
 
     monkeypatch.setattr(SimulatedTestbed, "sleep_until", oversleep)
+
+
+def test_requests_for_which_shoal_is_far_too_late_are_reported_without_a_limit(monkeypatch):
+    stall(monkeypatch, 0.5, 13.5)
+    rate, told = rate_and_summary(PAIR + "traffic: [{from: client, to: web, every: 1s}]\nlasts: 14500ms")
+    assert rate == {"due": 15, "unsent": 3, "late": 9}
+    assert "the rate was not held: of 15 requests, 3 were not sent" in told
+
+
+def test_requests_after_a_stall_are_sent_and_reported_as_late(monkeypatch):
+    stall(monkeypatch, 0.205, 0.555)
     rate, told = rate_and_summary(PAIR + "traffic: [{from: client, to: web, every: 50ms}]\nlasts: 990ms")
     assert rate == {"due": 20, "unsent": 0, "late": 5}
     assert "of 20 requests, 5 were sent over 100 ms late" in told
@@ -150,12 +155,12 @@ def test_a_host_gets_the_outcomes_that_commands_get(crun, namespaces, tmp_path, 
             for one in samples
         }, [one.said for one in sorted(samples, key=lambda one: one.traffic)]
 
-    async def count_command(self):
-        commands.add(self._spec.name)
-        return await run_command(self)
+    async def count_command(self, *arguments):
+        commands.add(self.spec.name)
+        return await run_command(self, *arguments)
 
     async def decline(self):
-        return None
+        self.uses_commands = True
 
     monkeypatch.setattr(RequestSender, "_run_command", count_command)
     by_host, said = outcomes()

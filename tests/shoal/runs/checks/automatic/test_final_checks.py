@@ -20,6 +20,7 @@ from shoal.runs.observers.slowdowns import InfrastructureSlowdown
 from shoal.runs.workload.traffic import FinishedTrafficSamples
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.outcomes import Claim, merge_outcomes, outcome_summary_lines, verdict_of
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema import model
 from shoal.scenario.schema.swarm_steps import CreateServiceStep
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
@@ -43,7 +44,9 @@ def record(*programs, lines=(), gaps=(), marks="", workloads=(), **keys):
         "parties": FailureCauseClassifier((), GapLog, tests_programs=True),
     }
     fields = {name: keys.pop(name, usual) for name, usual in fields.items()}
-    traffic = SimpleNamespace(samples=samples(marks), workloads=workloads, finished=[])
+    traffic = SimpleNamespace(
+        samples=Samples.of(samples(marks)), workloads=workloads, finished=[], is_full=False
+    )
     return SimpleNamespace(scenario=ScenarioWithChangedFaults(title="t", **keys), traffic=traffic, **fields)
 
 

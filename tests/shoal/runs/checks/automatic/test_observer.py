@@ -13,6 +13,7 @@ from shoal.runs.checks.automatic.disturbances import ApiRequest
 from shoal.runs.checks.automatic.observer import ProgramObserver, ScriptRecord
 from shoal.runs.faults.record import Fault
 from shoal.runs.script_hooks import ScriptActivityTracker
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.testbed.transcript import ContainerLogGap, ContainerOutput, MainProcessSummary
@@ -54,7 +55,7 @@ def observer(marks="", spec=FETCH, steps=(), faults=(), troubles=(), **script):
     clock.read_container_output = returns(output(up=0))
     watch = watches(clock, "1")
     traffic = SimpleNamespace(
-        samples=samples(marks),
+        samples=Samples.of(samples(marks)),
         workloads=[],
         stores=SimpleNamespace(members_with_changed_role=set),
         unfinished_workloads=lambda: traffic.workloads,

@@ -7,6 +7,7 @@ import pytest
 from msgspec import structs
 
 from shoal.runs.checks.automatic import probes
+from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema import model
 from shoal.scenario.schema.swarm_steps import RemoveServiceStep, RollbackStep
 from shoal.testbed.interface import StepFailed
@@ -185,7 +186,9 @@ def test_waiting_for_an_update(given, expected, monkeypatch):
 def tried(probe, run, recorded, extra, spec=FETCH, **fields):
     clock = probe.testbed
     unordered = samples(recorded)[::-1] + samples("-" * 9, traffic=1)
-    traffic = SimpleNamespace(samples=unordered, send_unrecorded_request=sender(clock, extra, **fields))
+    traffic = SimpleNamespace(
+        samples=Samples.of(unordered), send_unrecorded_request=sender(clock, extra, **fields)
+    )
     (outcome,) = clock.run(probe.try_requests(run, traffic, 0, spec))
     return outcome
 
@@ -237,6 +240,8 @@ def test_comparing_answers(given, expected):
 def test_requests_that_have_missed_settle_get_more_time_only_after_another_exit(later, expected):
     probe = prober(RESTARTED)
     clock = probe.testbed
-    traffic = SimpleNamespace(samples=samples("+++++-"), send_unrecorded_request=sender(clock, "-"))
+    traffic = SimpleNamespace(
+        samples=Samples.of(samples("+++++-")), send_unrecorded_request=sender(clock, "-")
+    )
     clock.run(probe.try_failing_requests(RESTARTED, traffic, 0, FETCH))
     assert gist(tried(probe, later, "+++++-", "+")) == expected
