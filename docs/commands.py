@@ -17,6 +17,7 @@ OPTION_GROUPS = {
     "scope": "--direction --peer --container --to --protocol --port --plane --network --on",
     "call": "--skip --times --outside",
     "search": "--seed --seeds --budget --keep-going",
+    "sweep": "--repeat --vary",
     "results": "--report --junit --keep --json",
 }
 """Options that several commands share. The page lists each group once."""

@@ -18,9 +18,33 @@ lazy from importlib.machinery import PathFinder
 lazy from importlib.util import module_from_spec
 
 # Nodes and pytest import this package too, and do not need these.
-lazy from shoal.scripting import Container, LogLine, Outcome, Refused, Swarm, Undecided, live, play, simulated
+lazy from shoal.scripting import (
+    Container,
+    LogLine,
+    Outcome,
+    Refused,
+    Swarm,
+    Undecided,
+    live,
+    play,
+    simulated,
+    sweep,
+    tables,
+)
 
-__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
+__all__ = [
+    "Container",
+    "LogLine",
+    "Outcome",
+    "Refused",
+    "Swarm",
+    "Undecided",
+    "live",
+    "play",
+    "simulated",
+    "sweep",
+    "tables",
+]
 
 
 def _can_run_from(folder: str) -> bool:

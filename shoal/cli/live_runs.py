@@ -1,6 +1,5 @@
 """Plays the runs of `shoal play` on a live cluster."""
 
-import shlex
 from collections.abc import AsyncIterator, Callable, Generator, Sequence
 from concurrent.futures import Executor
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -10,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from shoal.cli.kept_seeds import KeptSeeds
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, no_gaps, scenario_report, with_gaps
 from shoal.cli.search_options import create_driver
@@ -17,6 +17,7 @@ from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
 from shoal.docker.compose.program.reading import project_env_var_assignments
+from shoal.engines.live.command import LiveOptions
 from shoal.engines.live.folder_copies import copy_data_folders
 from shoal.engines.live.play import play
 from shoal.engines.live.testbed import LiveTestbed
@@ -24,10 +25,10 @@ from shoal.engines.search.detours import play_past_accepted_failures, with_detou
 from shoal.engines.search.driver import PlayedRun, SearchRequest, SeedPlayer
 from shoal.report.summary import format_timed_event
 from shoal.runs.faults.chaos import depends_on_seed, generate_scenario_for_seed
+from shoal.scenario.files.grid import Point
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders
-from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.trial.entry import play_finding
 lazy from shoal.web.runs import RunRecording, record_live_cluster
 
@@ -39,19 +40,16 @@ type _LiveRun = PlayedRun[Result, RunRecording]
 class LivePlayer(SeedPlayer[Result, _RunRecording]):
     """Plays a scenario on live clusters, and reports on it (a ReportingCommand).
 
-    ``cluster`` is the name of a running cluster. If it is empty, each run starts a new cluster. A live run
-    cannot be reproduced, so every run is recorded, and none is confirmed or shrunk.
+    Unless the options name a running cluster, each run starts a new one. A live run cannot be reproduced, so
+    every run is recorded, and none is confirmed or shrunk.
     """
 
     file: Path
     scenario: Scenario
     request: SearchRequest
     writer: ResultWriter
-    cluster: str
-    python: str
-    allows_local: bool
-    local_images: bool
-    accept_options: Sequence[str] = ()
+    options: LiveOptions
+    point: Point
     gaps_of: GapsOfRun = no_gaps
     _assignments: Sequence[str] = ()
     _cut_short: _LiveRun | None = None
@@ -59,6 +57,7 @@ class LivePlayer(SeedPlayer[Result, _RunRecording]):
     def __post_init__(self) -> None:
         self.accepted_ids = self.scenario.accept
         self._driver = create_driver(self, self.request, err=self.writer.as_json)
+        self._seeds = KeptSeeds(self.writer, self.scenario, self.point, self.replay_command)
 
     def run(self) -> None:
         """Play the scenario. Raises Unsupported if it cannot run on this cluster."""
@@ -71,14 +70,18 @@ class LivePlayer(SeedPlayer[Result, _RunRecording]):
         worst = self._driver.run_to_report(is_interrupted=is_interrupted)
         result = worst.result
         as_played = generate_scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
-        return scenario_report(as_played, result, self.replay_command, worst.record, self._driver.search)
+        return scenario_report(
+            as_played, result, self.replay_command, worst.record, self._driver.search, self._seeds
+        )
 
     def play_seeds(self, seeds: Sequence[int], machines: Executor | None) -> Generator[_LiveRun]:
         ignored_interrupts.clear()
         for seed in seeds:
             if ignored_interrupts:
                 raise KeyboardInterrupt
-            yield self.play(seed)
+            played = self.play(seed)
+            self._seeds.keep_seed(played.result, played.record.printed if played.record else None)
+            yield played
 
     def play(self, seed: int) -> _LiveRun:
         shows_events = self.request.limits is None and not self.writer.as_json
@@ -120,12 +123,12 @@ class LivePlayer(SeedPlayer[Result, _RunRecording]):
                 log(f"Seed {seed} has met an accepted failure: playing it again without that fault")
             return player(
                 scenario,
-                self.cluster,
+                self.options.cluster,
                 emit=emit,
                 progress=starting.show_ready_count,
                 log=log,
-                allow_local=self.allows_local,
-                local_images=self.local_images,
+                allow_local=self.options.allow_local,
+                local_images=self.options.local_images,
             )
 
         result = play_past_accepted_failures(play_once, self.scenario)
@@ -140,15 +143,5 @@ class LivePlayer(SeedPlayer[Result, _RunRecording]):
 
     def replay_command(self, result: Result) -> str:
         """Return the `shoal play` command line that runs the scenario again with the seed of ``result``."""
-        seed = str(result.seed) if result.seed or depends_on_seed(self.scenario) else ""
-        given = {"--name": self.cluster, "--seed": seed, "--python": self.python}
-        words = [word for option, value in given.items() if value for word in (option, value)]
-        for accepted in self.accept_options:
-            words += ["--accept", accepted]
-        if self.allows_local:
-            words.append("--allow-local")
-        if not self.local_images:
-            words.append("--no-local-images")
-        return " ".join(
-            [*self._assignments, suggested_command(f"play {shlex.join([str(self.file), *words])}")]
-        )
+        seed = result.seed if result.seed or depends_on_seed(self.scenario) else None
+        return " ".join([*self._assignments, self.options.command_for(self.file, self.point, seed)])

@@ -49,6 +49,7 @@ class Report:
     html: Callable[[], str]
     keep: Callable[[Path], None] | None = None
     """Writes all files of --keep but the HTML report into a folder."""
+    subject: str = "this run"
 
 
 class ReportingCommand(Protocol):
@@ -74,10 +75,14 @@ class ResultWriter:
     def __post_init__(self) -> None:
         """Check the paths before the run, so that a typo does not waste it. Raises BadParameter."""
         known_secrets.add_environment(sys.argv[1:])
+        for option, file in (("--report", self.html), ("--junit", self.junit)):
+            if not (file and self.folder and self.folder.resolve().is_relative_to(file.parent.resolve())):
+                require_parent_folder(file, option)
+
+    def make_empty_folder(self) -> None:
+        """Create the folder of --keep, as all commands but a sweep must. Raises BadParameter."""
         if self.folder is not None:
             _make_empty_folder(self.folder)
-        for option, file in (("--report", self.html), ("--junit", self.junit)):
-            require_parent_folder(file, option)
 
     @property
     def needs_recording(self) -> bool:
@@ -111,7 +116,7 @@ class ResultWriter:
         """
         portable = with_secret_references(with_relative_folders(scenario, file.parent))
         text = scenario_to_yaml(portable, is_compact=is_compact)
-        with self._printing_write_error(file):
+        with self.printing_write_error(file):
             file.parent.mkdir(parents=True, exist_ok=True)
             return write_unless_edited(file, text)
         return None
@@ -121,15 +126,15 @@ class ResultWriter:
         notes, render_html = [], functools.cache(report.html)
         for file, render in ((self.junit, report.junit), (self.html, render_html)):
             if file is not None:
-                with self._printing_write_error(file):
+                with self.printing_write_error(file):
                     file.write_text(render(), "utf-8")
                     notes.append(f"The report is in {file}.")
         if self.folder is not None:
             assert report.keep is not None, "a command without such files refuses --keep"
-            with self._printing_write_error(self.folder):
+            with self.printing_write_error(self.folder):
                 report.keep(self.folder)
                 (self.folder / PAGE).write_text(render_html(), "utf-8")
-                notes.append(f"The files of this run are in {self.folder}.")
+                notes.append(f"The files of {report.subject} are in {self.folder}.")
         return notes
 
     def _print(self, report: Report, notes: Sequence[str]) -> None:
@@ -146,7 +151,7 @@ class ResultWriter:
             click.echo(report.last_line)
 
     @contextmanager
-    def _printing_write_error(self, path: Path) -> Iterator[None]:
+    def printing_write_error(self, path: Path) -> Iterator[None]:
         """Print an OSError instead of raising it, so that the other results of a long run survive."""
         try:
             yield

@@ -6,6 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.cli.kept_seeds import KeptSeeds
 from shoal.cli.results import Report
 from shoal.engines.search.seeds import SeedSearch
 from shoal.node.model.gaps import Gap
@@ -50,6 +51,7 @@ def scenario_report(
     replay_command: Callable[[Result], str],
     recording: RunRecording | None,
     search: SeedSearch[Result] | None,
+    seeds: KeptSeeds | None = None,
 ) -> Report:
     """Return the report of a run. If a ``search`` has chosen the run, it includes the other failures."""
     again = "" if search and search.gaps else replay_command(result)  # no single seed shows those
@@ -68,6 +70,8 @@ def scenario_report(
 
     def keep(folder: Path) -> None:
         write_run_folder(folder, scenario, result, recording.printed if recording else NOT_RECORDED, again)
+        if seeds is not None:
+            seeds.write_tables(folder, result)
         if recording and (lines := list(write_damaged_folders(folder, result, recording.copies))):
             write_lines(folder / "data.txt", lines)
 

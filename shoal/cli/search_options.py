@@ -90,7 +90,7 @@ def search_request_from_options(options: Mapping[str, Any], option: str = "--see
     if budget_s is not None:
         return request(range(first, first + SEEDS_MAX), limits, is_endless=True)
     if scheduler:
-        raise click.UsageError("--on distributes many seeds over machines: add --seeds")
+        raise click.UsageError("--on distributes many seeds over machines: add --seeds or --repeat")
     if limits.keeps_going:
         raise click.UsageError("--keep-going plays more seeds after a failure: add --seeds or --budget")
     return request([first])

@@ -12,12 +12,14 @@ from typing import NamedTuple
 import click
 from msgspec.structs import replace
 
+from shoal.cli.kept_seeds import KeptSeeds
 from shoal.cli.output import print_next_step, print_table
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import GapsOfRun, scenario_report, with_gaps
 from shoal.cli.search_options import create_driver
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.terminal import StatusLine, print_stderr_line, set_status_line
+from shoal.cluster.processes import ignored_interrupts
 from shoal.engines.engine import Engine
 from shoal.engines.search.detours import with_detour
 from shoal.engines.search.driver import PlayedRun, SearchRequest, SeedPlayer, open_runs
@@ -57,6 +59,7 @@ class VirtualTimePlayer(SeedPlayer[Result, None, _PlayedFile]):
         self.accepted_ids = scenario.accept
         self._gaps_of = gaps_of
         self._driver = create_driver(self, request, err=writer.as_json)
+        self._seeds = KeptSeeds(writer, scenario, engine.options.point, self.replay_command)
         self._recording: RunRecording | None = None
         self._before_shrinking: Report | None = None
 
@@ -79,7 +82,7 @@ class VirtualTimePlayer(SeedPlayer[Result, None, _PlayedFile]):
         result = with_gaps(replace(result, engine_reason=str(engine.choice)), self._gaps_of(result))
         as_played = engine.scenario_for_seed(scenario, result.seed)
         report = scenario_report(
-            as_played, result, partial(engine.replay_command, file), self._recording, search
+            as_played, result, partial(engine.replay_command, file), self._recording, search, self._seeds
         )
         if whole := self._before_shrinking:
             return dataclasses.replace(
@@ -115,8 +118,13 @@ class VirtualTimePlayer(SeedPlayer[Result, None, _PlayedFile]):
 
     def play_seeds(self, seeds: Sequence[int], machines: Executor | None) -> Generator[PlayedRun[Result]]:
         with closing(self.engine.play_seeds(self.scenario, seeds, machines)) as results:
+            ignored_interrupts.clear()
             for result in results:
-                yield PlayedRun(with_gaps(result, self._gaps_of(result)) if result.passed else result)
+                played = PlayedRun(with_gaps(result, self._gaps_of(result)) if result.passed else result)
+                self._seeds.keep_seed(played.result)
+                yield played
+                if ignored_interrupts:
+                    raise KeyboardInterrupt
 
     def with_details(self, worst: PlayedRun[Result]) -> PlayedRun[Result]:
         if self.writer.needs_recording and worst.result.passed:  # passed runs of a search keep no events

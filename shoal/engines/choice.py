@@ -63,15 +63,19 @@ def load_scenario_and_choose_engine(  # noqa: PLR0913 - all but the file are opt
     local_images: bool = True,
     allow_local: bool = False,
     point: Point | None = None,
+    quiet: bool = False,
 ) -> tuple[Scenario, EngineChoice]:
     """Read a scenario file, and choose between the simulator and the guest kernel for it.
 
     ``guest`` forces the guest kernel. ``traces`` says that the user has given --trace, which only the
     simulator supports. ``has_cluster`` says that a running cluster supplies the images, so that no registry
     is needed. With ``local_images``, the user's engine can do so too. ``allow_local`` lets the
-    scenario's settings act on this machine. ``point`` is one of a sweep. Raises ScenarioError, Unsupported.
+    scenario's settings act on this machine. ``read_file`` explains ``point`` and ``quiet``.
+    Raises ScenarioError, Unsupported.
     """
-    scenario, positions = read_file(file, allow_local=allow_local, read_model=_read_model, point=point)
+    scenario, positions = read_file(
+        file, quiet=quiet, allow_local=allow_local, read_model=_read_model, point=point
+    )
     choice = choose_engine(scenario, guest=guest, no_original="only it has --trace" if traces else "")
     if choice.is_guest and not (has_cluster or _is_image_registry_available(scenario)):
         offline = choose_engine(scenario, guest=guest, no_original="no registry may be asked")

@@ -12,6 +12,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from shoal.engines.choice import EngineChoice
+from shoal.engines.live.command import vary_options
 from shoal.engines.progress import Progress
 from shoal.engines.search.causes import with_cause_from_runs
 from shoal.engines.search.detours import play_past_accepted_failures
@@ -21,6 +22,7 @@ from shoal.report.data_folders import FolderCopy
 from shoal.runs.faults.chaos import generate_scenario_for_seed
 from shoal.runs.faults.fork import remove_faults_after_times
 from shoal.runs.log import Emit
+from shoal.scenario.files.grid import Point
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.random_latencies import for_single_run
@@ -39,6 +41,8 @@ class EngineOptions:
     allow_local: bool = False
     without: Sequence[str] = ()
     accept: Sequence[str] = ()
+    point: Point = field(default_factory=dict)
+    """The value of each name that the file varies."""
     latencies_option: str = ""
     """--random-latencies or --fixed-latencies, if a single run of the file needs it to play as these do."""
     replay: str = ""
@@ -75,6 +79,8 @@ class Engine(ABC):
     def shell_command_for(self, file: Path) -> str:
         """Return the shell command that plays a scenario file with this engine's options."""
         command = sim_command_for(file, self.options.python, allow_local=self.options.allow_local)
+        if file == self.file and self.options.point:  # a shrunk scenario has the values
+            command += f" {shlex.join(vary_options(self.options.point))}"
         return " --accept ".join([command, *self.options.accept])
 
     def replay_command(self, file: Path, result: Result) -> str:

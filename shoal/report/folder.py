@@ -19,16 +19,26 @@ from shoal.system.masking.known import known_secrets
 from shoal.testbed.transcript import ContainerOutput
 
 PAGE = "report.html"
+SWEEP_FILE = "shoal-sweep.json"
+"""Marks the folder of a sweep."""
 
 
 def write_run_folder(
-    folder: Path, scenario: Scenario, result: Result, printed: ContainerOutput, again: str
+    folder: Path,
+    scenario: Scenario,
+    result: Result,
+    printed: ContainerOutput,
+    again: str,
+    *,
+    with_requests: bool = True,
 ) -> None:
     """Write a run's verdict, events, history and logs into an empty folder. Raises OSError.
 
-    The HTML report is written separately. ``again`` is the command that repeats the run.
+    The HTML report and the tables are written separately. ``again`` is the command that repeats the run.
+    Without ``with_requests``, verdict.json leaves the requests to requests.csv.
     """
-    write_verdict(folder, [*map(str, printed.gaps), *summary(scenario, result, again)], result.as_json())
+    text = [*map(str, printed.gaps), *summary(scenario, result, again)]
+    write_verdict(folder, text, result.as_json(with_samples=with_requests))
     write_lines(
         folder / "events.log",
         (format_timed_event(event.at, f"{event.who}: {event.what}") for event in result.story),

@@ -11,9 +11,22 @@ from shoal.scripting.entry import live, play, simulated
 from shoal.scripting.logs import LogLine
 from shoal.scripting.session import Refused
 from shoal.scripting.swarm import Swarm
+from shoal.scripting.sweeps import sweep, tables
 from shoal.system.machine.descriptor_limit import raise_open_file_limit
 from shoal.testbed.interface import Outcome
 
-__all__ = ["Container", "LogLine", "Outcome", "Refused", "Swarm", "Undecided", "live", "play", "simulated"]
+__all__ = [
+    "Container",
+    "LogLine",
+    "Outcome",
+    "Refused",
+    "Swarm",
+    "Undecided",
+    "live",
+    "play",
+    "simulated",
+    "sweep",
+    "tables",
+]
 
 raise_open_file_limit()  # not in `import shoal`, which pytest runs in every project that has Shoal installed

@@ -41,6 +41,7 @@ from shoal.scripting.session import (
     warn_without_raising,
 )
 from shoal.scripting.swarm import Swarm
+from shoal.scripting.sweeps import narrowed_grid
 from shoal.scripting.unread_failures import UNREAD
 from shoal.scripting.workload import defer_readable_failures
 from shoal.system.masking.known import known_secrets
@@ -225,7 +226,7 @@ def _yield_swarm_then_check_verdict(session: ScriptSession) -> Iterator[Swarm]:
         raise successful_exit
 
 
-def play(
+def play(  # noqa: PLR0913 - all but the file are optional
     scenario: str | Path,
     seed: int = 0,
     *,
@@ -233,6 +234,7 @@ def play(
     guest: bool = False,
     allow_local: bool = False,
     random_latencies: bool | None = None,
+    vary: Mapping[str, object] | None = None,
 ) -> Result:
     """Play a scenario file on virtual time or, with ``live``, on a live cluster of its own.
 
@@ -240,6 +242,7 @@ def play(
     scenario. ``seed`` determines the random faults of `chaos`, also on a live cluster. ``allow_local`` lets
     the scenario's settings and commands act on this machine. With ``random_latencies``, the seed also draws
     latencies, as in a search; by default it does only with `chaos`. Raises ScenarioError for an invalid file.
+    ``vary`` chooses one point of a sweep, as in ``{"loss": "5%"}``; ``shoal.sweep`` plays them all.
     The verdict of the result is passed, failed or undecided:
 
     >>> play("examples/partition.yaml", seed=3).verdict.word
@@ -249,8 +252,9 @@ def play(
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live and random_latencies:
         raise ValueError("only virtual time has random latencies: leave out live or random_latencies")
+    point = next(narrowed_grid(Path(scenario), vary, to_one_point=True).points()) if vary else None
     if live:
-        read = load(Path(scenario), allow_local=allow_local, projects=ComposeReader(read_model))
+        read = load(Path(scenario), allow_local=allow_local, projects=ComposeReader(read_model), point=point)
         ScriptWarner(read.settings).look_at(read)
         if read.finding is None:
             return play_past_accepted_failures(
@@ -258,7 +262,9 @@ def play(
                 read,
             )
         return play_finding(read, allow_local=allow_local, local_images=True)
-    read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest, allow_local=allow_local)
+    read, choice = load_scenario_and_choose_engine(
+        Path(scenario), guest=guest, allow_local=allow_local, point=point
+    )
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")
     ScriptWarner(read.settings).look_at(read)
     read = for_single_run(read, random_latencies)

@@ -200,6 +200,7 @@ def test(ctx: click.Context, /, writer: ResultWriter, **options: Any) -> int:
     ARGUMENTS are passed to the program. Exit code 0: passed; 1: failed; 2: the program cannot start; 3:
     undecided.
     """
+    writer.make_empty_folder()
     _reject_unicode_dashes(options["arguments"])
     request = search_request_from_options(options, "--test-count" if options["seeds"] is None else "--seeds")
     if options["in_containers"]:

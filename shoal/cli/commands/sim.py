@@ -25,6 +25,7 @@ from shoal.cli.search_options import (
     search_request_from_options,
     with_accepted_ids,
 )
+from shoal.cli.sweep_options import add_sweep_options, grid_from_options, is_sweep
 from shoal.cli.terminal import StatusLine, print_stderr_line
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.machine.architecture import why_no_guest_kernel
@@ -32,10 +33,12 @@ lazy from shoal.cli.compose_search import ProjectSurvey, with_default_seeds
 lazy from shoal.cli.debug import run_to_debug_prompt
 lazy from shoal.cli.scenario_results import GapsOfRun, no_gaps
 lazy from shoal.cli.sim_runs import ReconvergenceRunner, VirtualTimePlayer, print_engine_choice
+lazy from shoal.cli.sweep_runs import play_sweep
 lazy from shoal.engines.choice import choose_engine, load_scenario_and_choose_engine, require_engine
 lazy from shoal.engines.creation import create_engine
 lazy from shoal.engines.engine import Engine, EngineOptions, latencies_option_for
 lazy from shoal.engines.guest.engine import GuestKernelEngine
+lazy from shoal.engines.live.command import vary_options
 lazy from shoal.engines.progress import Progress
 lazy from shoal.engines.python_warning import warn_in_command
 lazy from shoal.node.config import ConfigError
@@ -69,6 +72,7 @@ EXCLUDES = {
 @seed_option("Seed for all random choices.")
 @random_latencies_option
 @add_seed_search_options
+@add_sweep_options
 @accept_option
 @click.option(
     "--shrink",
@@ -119,6 +123,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal sim examples/partition.yaml --seeds 1000 --shrink
     shoal sim examples/partition.yaml --seeds 3,7,20-25
     shoal sim mine.yaml --budget 10m --keep-going      list all failures
+    shoal sim eval.yaml --repeat 5 --keep results      measure each point of `vary`
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
     shoal sim compose.yaml                       search a database cluster
@@ -133,6 +138,18 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
 
     Exit code 0: passed; 1: failed; 2: invalid file; 3: undecided.
     """
+    try:
+        grid = grid_from_options(file, options)
+        if is_sweep(grid, options):
+            return play_sweep(file, grid, writer, options, is_live=False)
+    except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
+        return report_error(error)
+    return _play_point(file, writer, options | {"point": next(grid.points())})
+
+
+def _play_point(file: Path, writer: ResultWriter, options: dict[str, Any]) -> int:
+    """Play one scenario, with one seed or in a search, and return the exit code."""
+    writer.make_empty_folder()
     options |= {"json": writer.as_json, "keep": writer.folder}
     is_project = is_compose_project(file)
     if is_project:
@@ -194,9 +211,14 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         has_cluster=bool(options["name"]),
         local_images=not options["no_local_images"],
         allow_local=options["allow_local"],
+        point=options["point"],
     )
-    allowance = " --allow-local" if options["allow_local"] else ""
-    live = suggested_command(f"play {shlex.quote(str(file))}{allowance}", options["name"] or None)
+    words = [
+        str(file),
+        *vary_options(options["point"]),
+        *(["--allow-local"] if options["allow_local"] else []),
+    ]
+    live = suggested_command(f"play {shlex.join(words)}", options["name"] or None)
     require_engine(scenario, choice, f'"{live}"')
     scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
     scenario = with_accepted_ids(scenario, options["accept"])
@@ -217,6 +239,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         allow_local=options["allow_local"],
         without=options["without"],
         accept=options["accept"],
+        point=options["point"],
         latencies_option=latencies_option_for(in_file, scenario),
         replay=options["replay"] or "",
         cluster=options["name"] or "",

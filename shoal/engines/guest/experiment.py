@@ -1,5 +1,6 @@
 """Plays a scenario in the guest kernel with one or many seeds, and checks that failed runs repeat."""
 
+import copy
 import json
 import os
 import threading
@@ -94,7 +95,7 @@ class Experiment:
 
     def close(self) -> None:
         """Stop the guests that hold this experiment's snapshots, and delete the copy of mounted files."""
-        SNAPSHOTS.stop_idle_guests_of(self)
+        SNAPSHOTS.stop_idle_guests_of(self._prepared)
         self._prepared.close()
 
     def use_boot_settings_of_run(
@@ -111,12 +112,18 @@ class Experiment:
             self._boot = replace(self._boot, date=wanted.date)
         self._boot = replace(self._boot, is_fast=self._boot.is_fast and wanted.is_fast)
 
-    def save_guest_start_date_for(self, smaller: Scenario) -> None:
-        """Make future runs of the shrunk scenario ``smaller`` boot with this experiment's start date.
+    def save_guest_start_date_for(self, variant: Scenario) -> int:
+        """Give a variant of the scenario this experiment's start date unless it has one, and return its date.
 
-        The date is saved in the cache, so that a later command can reproduce the failure.
+        The date is saved in the cache, so that a later command can reproduce the variant's runs.
         """
-        self._prepared.start_date(smaller, self._boot.date)
+        return self._prepared.start_date(variant, self._boot.date)
+
+    def with_start_date(self, date: int) -> Experiment:
+        """Return an experiment that shares the files and snapshots of this one, and needs no closing."""
+        other = copy.copy(self)
+        other._boot, other._last = replace(self._boot, date=date), None
+        return other
 
     def describe_replay_difference(
         self, wanted: str, scenario: Scenario, run: GuestRun, without: Sequence[str] = ()
@@ -167,9 +174,8 @@ class Experiment:
         """
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
-        return SnapshotKey(
-            self, replace(self._boot, seed=boot_seed_for(seed)), self._prepared.build_deploy_request(scenario)
-        )
+        boot = replace(self._boot, seed=boot_seed_for(seed))
+        return SnapshotKey(self._prepared, boot, self._prepared.build_deploy_request(scenario))
 
     def play(
         self,
@@ -323,17 +329,21 @@ class Experiment:
         One guest runs on each local processor, unless ``machines`` supplies remote workers.
         """
         if machines is not None:
-            model, files = json.dumps(self.model), self._prepared.files_hash
-            job = _DaskWorkerJob(scenario_to_yaml(scenario), model, self._sources, self._boot.date, files)
+            job = self.job_for_dask(scenario)
             yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, job), seeds)
             return
         yield from play_seeds_in_threads(
             partial(self.play_from_snapshot, scenario), seeds, len(assign_cpus()), on_wait
         )
 
+    def job_for_dask(self, scenario: Scenario) -> DaskWorkerJob:
+        """Return what a Dask worker needs to prepare this experiment again."""
+        model, files = json.dumps(self.model), self._prepared.files_hash
+        return DaskWorkerJob(scenario_to_yaml(scenario), model, self._sources, self._boot.date, files)
+
 
 @dataclass(frozen=True, slots=True)
-class _DaskWorkerJob:
+class DaskWorkerJob:
     """The data that a remote Dask worker needs in order to play a scenario in its own guest kernel."""
 
     scenario: str
@@ -346,13 +356,14 @@ class _DaskWorkerJob:
 
 
 @lru_cache(maxsize=1)
-def _prepare_guest_on_dask_worker(job: _DaskWorkerJob) -> Experiment:
-    return Experiment(parse(job.scenario), sources=job.sources, model=json.loads(job.model), date=job.date)
-
-
-def _play_seed_on_dask_worker(job: _DaskWorkerJob, seed: int) -> Result:
-    """Play one seed on a Dask worker, which prepares its own copy of the kernel and the images."""
-    experiment = _prepare_guest_on_dask_worker(job)
+def experiment_on_dask_worker(job: DaskWorkerJob) -> Experiment:
+    """Prepare a worker's own copy of the kernel and the images. Raises Unsupported if its files differ."""
+    model = json.loads(job.model)
+    experiment = Experiment(parse(job.scenario), sources=job.sources, model=model, date=job.date)
     if experiment._prepared.files_hash != job.files_hash:
         raise Unsupported(f"the worker on {os.uname().nodename} has other mounted files: copy yours there")
-    return experiment.play_from_snapshot(parse(job.scenario), seed)
+    return experiment
+
+
+def _play_seed_on_dask_worker(job: DaskWorkerJob, seed: int) -> Result:
+    return experiment_on_dask_worker(job).play_from_snapshot(parse(job.scenario), seed)

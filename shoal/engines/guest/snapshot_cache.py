@@ -41,7 +41,7 @@ class SnapshotKey:
     """The boot parameters and the Deploy message, which together determine a guest's snapshot."""
 
     owner: object
-    """The experiment that owns the archive files of ``boot``."""
+    """What owns the archive files of ``boot``."""
     boot: BootConfig
     deploy: Deploy
 
@@ -88,7 +88,7 @@ class SnapshotCache:
             self._release_guest(root, machine)
 
     def stop_idle_guests_of(self, owner: object) -> None:
-        """Stop the idle guests that belong to the experiment ``owner``."""
+        """Stop the idle guests that belong to ``owner``."""
         with self._lock:
             for idle in [idle for idle in self._idle if idle.root.owner is owner]:
                 self._remove_idle_guest(idle).close()

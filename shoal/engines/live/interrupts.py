@@ -23,9 +23,9 @@ def run_until_interrupt[Outcome](work: Coroutine[None, None, Outcome]) -> Outcom
 
     That applies to Ctrl-C, and also to SIGTERM and SIGHUP if the process has Python handlers for them.
     """
-    numbers = (signal.SIGTERM, signal.SIGHUP)
-    handlers = {number: handler for number in numbers if callable(handler := signal.getsignal(number))}
     is_main_thread = threading.current_thread() is threading.main_thread()
+    numbers = (signal.SIGTERM, signal.SIGHUP) if is_main_thread else ()
+    handlers = {number: handler for number in numbers if callable(handler := signal.getsignal(number))}
     handles_ctrl_c = is_main_thread and signal.getsignal(signal.SIGINT) is signal.default_int_handler
 
     async def run_and_cancel_on_signal() -> Outcome:

@@ -20,6 +20,7 @@ from shoal.engines.live.refusals import (
     check_scenario_is_playable,
     refuse_local_commands,
 )
+from shoal.engines.live.reused_cluster import ReusedCluster
 from shoal.engines.live.temporary import temporary_cluster
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.runs.faults.chaos import generate_scenario_for_seed
@@ -56,11 +57,16 @@ def play(  # noqa: PLR0913 - most are optional
     on_interrupt: Callable[[Result], None] | None = None,
     allow_local: bool = False,
     local_images: bool = False,
+    model: Mapping[str, Any] | None = None,
+    observes: bool = True,
+    reused: ReusedCluster | None = None,
 ) -> Result:
     """Play a scenario on the live cluster ``name``, or on a temporary cluster if no name is given.
 
     All changes to the cluster are undone afterwards. ``seed`` determines the scenario's random faults.
-    With ``local_images``, hosts get images from the user's Docker or Podman engine.
+    With ``local_images``, hosts get images from the user's Docker or Podman engine. ``model`` is the parsed
+    Compose project, if the caller has it. Without ``observes``, no packets are captured to explain failures.
+    ``reused`` keeps the temporary cluster for the next run.
 
     The callback ``progress`` reports on the cluster's startup, and ``log`` on a Compose project's startup;
     without ``log``, Compose's warnings become Python warnings. On Ctrl-C, ``on_interrupt`` receives the
@@ -85,8 +91,7 @@ def play(  # noqa: PLR0913 - most are optional
             made.call_on_interrupt(on_interrupt)
         return made
 
-    model = None
-    if scenario.compose:
+    if scenario.compose and model is None:
         variables = variable_values_for_seed(scenario, seed)
         model = read_model(scenario.compose_files, ComposeProgressLogger(log).warn_once, variables=variables)
 
@@ -99,11 +104,14 @@ def play(  # noqa: PLR0913 - most are optional
         )
         return finished
 
+    start = reused.lend if reused else temporary_cluster
+    observes = observes and not measures_throughput(scenario)
     try:
-        with nullcontext(name) if name else temporary_cluster(scenario, progress, model) as cluster:
+        with nullcontext(name) if name else start(scenario, progress, model) as cluster:
             images = _supply_images(scenario, model, cluster, log, local_images=local_images)
+            is_new = not name and not (reused and reused.has_served)
             result = run_until_interrupt(
-                _open_testbed_and_play(scenario, cluster, beside, play_there, is_new=not name)
+                _open_testbed_and_play(cluster, beside, play_there, observes=observes, is_new=is_new)
             )
             return images.excuse_missing_images(replace(result, notes=(*images.notes, *result.notes)))
     except KeyboardInterrupt:
@@ -127,17 +135,14 @@ def _supply_images(
 
 
 async def _open_testbed_and_play(
-    scenario: Scenario,
     name: str,
     beside: Beside,
     play_there: Callable[[LiveTestbed], Awaitable[Result]],
     *,
+    observes: bool,
     is_new: bool,
 ) -> Result:
-    async with (
-        LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
-        beside(name, testbed),
-    ):
+    async with LiveTestbed(name, observes=observes, is_new=is_new) as testbed, beside(name, testbed):
         result = await play_there(testbed)
     return replace(result, notes=(*result.notes, *testbed.closing_notes))
 

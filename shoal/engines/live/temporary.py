@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import Any
 
 from shoal.cluster import lifecycle
@@ -26,21 +27,27 @@ def temporary_cluster(
     saves_cpu: bool = False,
 ) -> Iterator[str]:
     """Start a temporary live cluster configured for the scenario, yield its name, and stop it afterwards."""
-    name = reserve_temporary_cluster_name("play")
+    name, options = reserve_temporary_cluster_name("play"), cluster_options_for(scenario, model)
     pause = {"idle_pause_s": str(IDLE_PAUSE_S)} if saves_cpu else {}
-    options = ClusterOptions(
-        name=name,
-        nodes=scenario.nodes,
-        settings=address_pool_settings(model or {}) | pause | node_settings_of(scenario),
-        etcd_members=etcd_members or required_etcd_member_count(scenario),
-        temporary=True,
-        broker="",  # nobody subscribes to it, and it takes a second of processor time to start
+    members = etcd_members or options.etcd_members
+    lifecycle.start(
+        replace(options, name=name, settings={**pause, **options.settings}, etcd_members=members), progress
     )
-    lifecycle.start(options, progress)
     try:
         yield name
     finally:
         lifecycle.delete(name)
+
+
+def cluster_options_for(scenario: Scenario, model: Mapping[str, Any] | None) -> ClusterOptions:
+    """Return all options but the name of the temporary cluster of a scenario and its Compose project."""
+    return ClusterOptions(
+        nodes=scenario.nodes,
+        settings=address_pool_settings(model or {}) | node_settings_of(scenario),
+        etcd_members=required_etcd_member_count(scenario),
+        temporary=True,
+        broker="",  # nobody subscribes to it, and it takes a second of processor time to start
+    )
 
 
 def required_etcd_member_count(scenario: Scenario) -> int:

@@ -42,7 +42,8 @@ class SimulatorEngine(Engine):
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
     ) -> Generator[Result]:
-        return explore(scenario, seeds, machines=machines, board=self.board, on_wait=self.on_long_seed)
+        measures = self.options.keep is not None
+        return explore(scenario, seeds, 0, machines, self.board, self.on_long_seed, measures=measures)
 
     def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         scenario = self.scenario_for_seed(scenario, result.seed)

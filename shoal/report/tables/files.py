@@ -2,7 +2,7 @@
 
 import csv
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from shoal.report.tables.cells import format_line, parse_cell, parse_text
@@ -99,25 +99,28 @@ class TableFolder:
                 next(remaining, "")
         return tuple(key)
 
-    def drop_unfinished(self) -> None:
-        """Remove the rows of a run that a killed process has left half written. Call it before a resume."""
-        finished = {self.key_of_row(row) for row in self.read("runs")}
-        width = len(self._key_heads) + len(number_columns(self.varied))
-        for table in ("runs", *HEADS):
-            if not self._path(table).exists():
-                continue
-            size, prefix = 0, b"\0"
-            with self._path(table).open("rb") as file:
-                for line in file:
-                    if not line.endswith(b"\n"):
-                        break
-                    if size and not line.startswith(prefix):
-                        fields = next(csv.reader([line.decode(errors="replace")]))
-                        if self.key_of_fields(fields) not in finished:
-                            break
-                        prefix = format_line(map(parse_text, fields[:width]))[:-1].encode() + b","
-                    size += len(line)
-            os.truncate(self._path(table), size)
+    def drop_unfinished(self, to_play_again: Collection[Key] = ()) -> None:
+        """Remove the rows of these runs, and of one that a killed process has left half written."""
+        finished = {self.key_of_row(row) for row in self.read("runs")} - {*to_play_again}
+        for table in ("runs", *HEADS):  # runs.csv first, so that the next call completes an interrupted one
+            path, draft = self._path(table), self.folder / f".{table}.csv.new"
+            if path.exists() and sum(map(len, self._lines_of(path, finished))) < path.stat().st_size:
+                with draft.open("wb") as file:
+                    file.writelines(self._lines_of(path, finished))
+                draft.replace(path)
+
+    def _lines_of(self, path: Path, runs: Collection[Key]) -> Iterator[bytes]:
+        """Yield the heads of a file, and the whole lines that belong to these runs."""
+        width, prefix = len(self._key_heads) + len(number_columns(self.varied)), b"\0"
+        with path.open("rb") as file:
+            for number, line in enumerate(file):
+                if number and not line.startswith(prefix):
+                    fields = next(csv.reader([line.decode(errors="replace")]))
+                    if self.key_of_fields(fields) not in runs:
+                        continue
+                    prefix = format_line(map(parse_text, fields[:width]))[:-1].encode() + b","
+                if line.endswith(b"\n"):
+                    yield line
 
     def _path(self, table: str) -> Path:
         return self.folder / f"{table}.csv"

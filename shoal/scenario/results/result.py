@@ -335,7 +335,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
             if risk.step == step
         ]
 
-    def as_json(self) -> dict[str, Any]:
+    def as_json(self, *, with_samples: bool = True) -> dict[str, Any]:
         """Return the result as the dict that the `--json` option prints."""
         bare = msgspec.structs.replace(
             self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=(), samples=Samples()
@@ -343,7 +343,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         plain = msgspec.to_builtins(msgspec.structs.replace(bare, files=()))
         del plain["verdict"], plain["run_log"], plain["entries"], plain["files"]
         evidence = ("packets", "exchanges", "printed")
-        has_room = len(self.samples) <= JSON_SAMPLES_MAX
+        has_room = with_samples and len(self.samples) <= JSON_SAMPLES_MAX
         return {
             **self.verdict.as_json(),
             **plain,

@@ -96,6 +96,8 @@ LAYERS = VersionedFormat(1, "set layer_store to another folder")
 """layer.json, the caches of steps, names and uses, and each host's list of its layers."""
 GRADE = VersionedFormat(1, "choose another folder with --out")
 """grade.json. It also covers the student's other files."""
+SWEEP = VersionedFormat(1, "choose another folder with --keep")
+"""shoal-sweep.json. It also covers the run.json and the tables of each run."""
 WORKPLACE = VersionedFormat(1, _SAME_SHOAL)
 """student.yaml. It also covers answers.yaml."""
 USER_FILE = VersionedFormat(1, "get a file for this version")

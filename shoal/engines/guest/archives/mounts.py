@@ -25,6 +25,7 @@ from shoal.node.edge.oci.bind_sources import BindMountChecker
 from shoal.node.keeper import user_ids
 from shoal.node.keeper.source_paths import kind_of
 from shoal.node.model.mount import MountPoint
+from shoal.report.folder import SWEEP_FILE
 from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.declared import all_programs
 from shoal.scenario.schema.model import Scenario
@@ -39,8 +40,11 @@ LEFT_OUT = (
 )
 SURVEYS = ("*.shoal.yaml", "*.shoal-*.yaml")
 """The names of the scenarios that a survey saves. A file of the user's program can have such a name, too."""
-SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
-"""By file suffix, the bytes near the start of a file that identify a report or capture by Shoal."""
+SIGNS = {".html": PAGE, ".xml": f"({WORLD}, s".encode(), ".pcapng": b"shoal capture"}
+"""By file suffix, the bytes near the start of a file that identify a report or capture by Shoal.
+
+A JUnit suite is named after a seed or a sweep.
+"""
 KEPT = ("verdict.json", "verdict.txt", "events.log")
 
 
@@ -110,7 +114,8 @@ def is_generated_output(left_out: Collection[Path], path: Path) -> bool:
         return True
     if path.is_dir() and not path.is_symlink():
         children = [*path.iterdir()]
-        is_kept = {*KEPT} <= {child.name for child in children}
+        names = {child.name for child in children}
+        is_kept = {*KEPT} <= names or SWEEP_FILE in names
         return is_kept or (bool(children) and all(is_generated_output(left_out, child) for child in children))
     if any(map(path.match, SURVEYS)) and path.is_file():
         return b"\ncompose: " in b"\n" + path.read_bytes()

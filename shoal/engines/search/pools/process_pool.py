@@ -2,12 +2,15 @@
 
 Each worker and its child processes are pinned to one CPU. A simulation and the programs in its containers
 never run at the same time, so spreading them over CPUs would only add cache misses.
+
+A seed is usually a number, but it can be anything picklable that names a run, as in a sweep.
 """
 
 import gc
 import multiprocessing
 import os
 import signal
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
@@ -20,6 +23,7 @@ from itertools import chain, cycle, islice
 from multiprocessing.process import BaseProcess
 from multiprocessing.queues import SimpleQueue
 from multiprocessing.util import Finalize
+from types import ModuleType
 
 from shoal.node.errors import Failed
 from shoal.system.machine import timeouts
@@ -43,11 +47,11 @@ class _Worker:
     is_search_over = c_bool()
 
 
-def play_seeds[Outcome](
-    play: Callable[[int], Outcome],
-    seeds: Iterable[int],
+def play_seeds[Seed, Outcome](
+    play: Callable[[Seed], Outcome],
+    seeds: Iterable[Seed],
     processes: int = 0,
-    on_wait: Callable[[int], None] | None = None,
+    on_wait: Callable[[Seed], None] | None = None,
 ) -> Generator[Outcome]:
     """Call ``play(seed)`` for each seed in parallel worker processes, and yield the results.
 
@@ -59,7 +63,7 @@ def play_seeds[Outcome](
     first = list(islice(later, processes or len(assign_cpus())))
     workers = max(1, len(first))
     context = multiprocessing.get_context(_multiprocessing_start_method())
-    with _deferred_interrupts(), exclude_cwd_from_child_imports():
+    with _deferred_interrupts(), exclude_cwd_from_child_imports(), _without_main_script(play):
         free: SimpleQueue[int] = context.SimpleQueue()
         is_over = context.RawValue(c_bool)
         pool = ProcessPoolExecutor(workers, context, initializer=_initialize_worker, initargs=(free, is_over))
@@ -97,15 +101,15 @@ def _terminate(workers: Iterable[BaseProcess]) -> None:
         worker.terminate()
 
 
-def _play_unless_over[Outcome](play: Callable[[int], Outcome], seed: int) -> Outcome:
+def _play_unless_over[Seed, Outcome](play: Callable[[Seed], Outcome], seed: Seed) -> Outcome:
     """Play a seed in a worker. The pool itself cannot cancel the seeds that it has queued for its workers."""
     if _Worker.is_search_over.value:
         raise CancelledError
     return play(seed)
 
 
-def play_seeds_on_dask[Outcome](
-    machines: Executor, play: Callable[[int], Outcome], seeds: Iterable[int]
+def play_seeds_on_dask[Seed, Outcome](
+    machines: Executor, play: Callable[[Seed], Outcome], seeds: Iterable[Seed]
 ) -> Generator[Outcome]:
     """Play seeds on a Dask cluster (dask_pool.py), and yield the outcomes in seed order."""
     return play_in_seed_order(machines, partial(_play_one_seed_at_a_time, play), seeds, AHEAD_ELSEWHERE)
@@ -117,12 +121,12 @@ def assign_cpus(workers: int = 0) -> list[int]:
     return list(islice(cycle(allowed), workers or len(allowed)))
 
 
-def play_in_seed_order[Outcome](
+def play_in_seed_order[Seed, Outcome](
     pool: Executor,
-    play: Callable[[int], Outcome],
-    seeds: Iterable[int],
+    play: Callable[[Seed], Outcome],
+    seeds: Iterable[Seed],
     ahead: int,
-    on_wait: Callable[[int], None] | None = None,
+    on_wait: Callable[[Seed], None] | None = None,
 ) -> Generator[Outcome]:
     """Run ``play(seed)`` in the pool for each seed, and yield the results in the order of ``seeds``.
 
@@ -140,7 +144,7 @@ def play_in_seed_order[Outcome](
         yield outcome
 
 
-def _play_one_seed_at_a_time[Outcome](play: Callable[[int], Outcome], seed: int) -> Outcome:
+def _play_one_seed_at_a_time[Seed, Outcome](play: Callable[[Seed], Outcome], seed: Seed) -> Outcome:
     """Call ``play(seed)`` under a lock, so that only one simulation at a time runs in this process.
 
     The lock is needed on Dask workers, which have several threads. All simulations in a process share one
@@ -156,6 +160,21 @@ def _multiprocessing_start_method() -> str:
     Forking is preferred, because a new interpreter's imports take as long as playing several seeds.
     """
     return "fork" if len(os.listdir("/proc/self/task")) == 1 else "spawn"
+
+
+@contextmanager
+def _without_main_script(play: Callable[..., object]) -> Iterator[None]:
+    """Keep spawned workers from running the main script again, if ``play`` is Shoal's own function.
+
+    A user's script that calls shoal.sweep() would start a sweep in each of them.
+    """
+    main = sys.modules["__main__"]
+    if getattr(play, "__module__", "").startswith("shoal."):
+        sys.modules["__main__"] = ModuleType("__main__")
+    try:
+        yield
+    finally:
+        sys.modules["__main__"] = main
 
 
 @contextmanager
