@@ -11,6 +11,7 @@ TCP super-frames stay whole in both directions.
 
 import asyncio
 import socket
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -172,9 +173,11 @@ class VethFrameRelay:
             self._is_reading = False
 
     def _read_frames(self, ring: PacketRing) -> None:
-        now, ends, known = self._now(), self.ends, self.destinations
+        now, unix_now, ends, known = self._now(), time.time(), self.ends, self.destinations
         for number, virtio_header, frame, timestamp in ring.read(READ_MAX):
             CURRENT_FRAME.timestamp = timestamp
+            if timestamp > unix_now:  # it may answer a frame of this batch, and must not be dated before it
+                now, unix_now = self._now(), time.time()
             end = ends.get(number)
             if end is None:
                 continue  # the interface is being made or removed

@@ -68,6 +68,8 @@ class Pair:
     def __init__(self, containers: Containers, mtu: int) -> None:
         self.frames: list[bytes] = []
         self.whole: list[bytes] = []
+        self.times: list[float] = []
+        """For each frame, the time that it came with, and the time at which it was passed on."""
         self.drops: Counter[DropReason] = Counter()
         self.one, self.two = (
             containers.add(f"{address}/24", f"02:42:0a:00:01:0{address[-1]}", mtu) for address in (ONE, TWO)
@@ -84,6 +86,7 @@ class Pair:
     def _carry(self, other: int, frame: bytes, now: float) -> None:
         self.frames += cut(frame)
         self.whole.append(frame)
+        self.times += now, time.monotonic()
         (self.to_one, self.to_two)[other].send_to_container(frame, now)
 
     def _count(self, name: DropReason) -> None:
@@ -126,6 +129,13 @@ async def carry_a_stream(pair: Pair, address: str = TWO) -> None:
     assert await asyncio.to_thread(receiver.stdout.readline) == "ready\n"
     assert await output(pair.one, sys.executable, "-c", SEND, address) == ""
     assert await asyncio.to_thread(receiver.communicate) == ("True\n", None)
+
+
+@pytest.mark.long
+async def test_an_answer_in_the_batch_of_its_request_is_dated_after_it(pair: Pair) -> None:
+    await output(pair.one, sys.executable, "-c", SEND, TWO)
+    *_, request_passed_on, answer_came, _ = pair.times  # a SYN and its reset
+    assert answer_came > request_passed_on
 
 
 @pytest.mark.long
