@@ -205,20 +205,18 @@ class Agent:
             lambda container: self.instances.get_or_create(container).running_sandbox is not None,
         )
         namer = FlowNamer(places, self.swarm_cache, self.address_book, config.lan_address)
-        self.meter = FlowMeter(self.machine, namer, deps.clock, config.topology, self.site.list_traffic)
+        transit = NatSenderTracker(
+            self.host,
+            firewall,
+            lambda: (balancer.sandbox for balancer in self.balancers.running.values()),
+            self.underlay.senders,
+        )
+        self.meter = FlowMeter(
+            self.machine, namer, transit, deps.clock, config.topology, self.site.list_traffic
+        )
         self.underlay.on_drop = counters.report_lost_in_transit
         self.container_faults = ContainerFaultInterceptor(
-            self.switchboard,
-            self.faults,
-            deps.clock,
-            self.clock.now,
-            places,
-            NatSenderTracker(
-                self.host,
-                firewall,
-                lambda: (balancer.sandbox for balancer in self.balancers.running.values()),
-                self.underlay.senders,
-            ),
+            self.switchboard, self.faults, deps.clock, self.clock.now, places, transit
         )
         self.own.listeners.append(lambda _: self.container_faults.on_containers_changed())
 
@@ -297,6 +295,8 @@ class Agent:
             self.simulated.report_gap = gaps.on_unsupported_usage
         lan_link = FaultyLanLink(self.faults, deps.clock, self.counters)
         uplink = LanUplink(self.config, self.machine, lan_link, self.site.build_machine_link())
+        self.meter.uplink_port = uplink.port
+        uplink.on_arrival_at_machine = self.meter.count_arrival_at_machine
         self.outside = _build_port_publisher(self, uplink)
         runtimes = Runtimes(*_create_real_program_runtimes(self), self.simulated)
         self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
@@ -435,7 +435,7 @@ class Agent:
         await self.layers.restore_from_store(self.container_records.stored_ids())
         self.layers.restore_layer_and_autosave(VOLUMES, Console(self.clock), self.simulated.volumes)
         self._build_api(me)
-        self.underlay.register_receiver(self._receive_datagram)
+        self.underlay.register_receiver(self.site.wrap_receiver(self._receive_datagram))
         await self.formation.rejoin_on_startup(self.deps.store, me.node_id)
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")

@@ -50,6 +50,8 @@ class LanUplink:
         """The link behind the faults, if the real machine lies in another site."""
         self.address = parse_ipv4(config.lan_gateway)
         self.port = Port(f"{NAME}/{LAN_INTERFACE}", mac_from_ipv4(self.address), self._receive)
+        self.on_arrival_at_machine: Receiver = lambda frame: None
+        """Sees each frame that reaches the real machine, behind the faults and the link."""
         self._gateway: Receiver | None = None
         self._real_machine: MachineStation | None = None
 
@@ -60,11 +62,17 @@ class LanUplink:
 
     def attach_real_machine(self, station: MachineStation) -> None:
         """Connect the real machine, in place of any earlier station of it."""
+        receive = partial(self._arrive_at_machine, station.receive)
         if self.site_link is not None:
-            receive = partial(self.site_link.forward_frame, Direction.OUTGOING, station.receive)
-            station = station._replace(receive=receive)
-        self._real_machine = station
+            receive = partial(self.site_link.forward_frame, Direction.OUTGOING, receive)
+        self._real_machine = station._replace(receive=receive)
         self._plug()
+
+    def _arrive_at_machine(self, receive: Receiver, frame: bytes) -> None:
+        if self.site_link is not None:
+            self.site_link.count_arrival(Direction.OUTGOING, frame)
+        self.on_arrival_at_machine(frame)
+        receive(frame)
 
     def _plug(self) -> None:
         if self.port.segment is None:
@@ -92,6 +100,8 @@ class LanUplink:
             self.site_link.forward_frame(Direction.INCOMING, meet_faults, frame)
 
     def _announce_and_transmit(self, on_arrival: Receiver, frame: bytes) -> None:
+        if self.site_link is not None:
+            self.site_link.count_arrival(Direction.INCOMING, frame)
         on_arrival(frame)
         self._transmit(frame)
 

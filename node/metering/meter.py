@@ -4,17 +4,21 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
+from ..chaos.transit import NatSenderTracker
 from ..chaos.underlay import ENCAPSULATION_BYTES
 from ..datapath.segment import Port
 from ..datapath.watchers import add_watcher, remove_watcher
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Clock
 from ..model.delays import LinkTraffic
-from ..model.flows import AddressedFlow, CountingRequest, FlowCounts, FlowTotal, FlowTotals, Sighting
+from ..model.flows import AddressedFlow, CountingRequest, FlowCounts, FlowTotal, FlowTotals
+from ..stack.balancing_sandbox import LoadBalancerSandbox
+from ..stack.translation.balancer import Balancer
 from ..stack.translation.flow import Flow
 from ..topology import REAL_MACHINE, Topology
 from ..wire import esp, ip
 from ..wire.ethernet import HEADER_BYTES
+from ..wire.ipv4 import PROTOCOL_ICMP
 from ..wire.super_frame import segment_count
 from .names import FlowNamer, NamedFlow
 
@@ -45,7 +49,10 @@ class _Tally:
         for link in links:
             sizes[NamedFlow("link", link.source, link.destination)] += link.bytes
             drops[NamedFlow("link", link.source, link.destination)] += link.drops
-        totals = tuple(FlowTotal(*flow, sizes[flow], drops[flow]) for flow in {**sizes, **drops})
+        totals = tuple(
+            FlowTotal(flow.kind, flow.source, flow.destination, sizes[flow], drops[flow], flow.way)
+            for flow in {**sizes, **drops}
+        )
         return FlowTotals(since=self.since, age_s=now - self.at, totals=totals)
 
 
@@ -55,6 +62,7 @@ class FlowMeter:
 
     _machine: HostNetworkHardware
     _namer: FlowNamer
+    _transit: NatSenderTracker
     _clock: Clock
     """Not the clock that faults skew."""
     _topology: Topology | None
@@ -64,8 +72,11 @@ class FlowMeter:
         self.ports: frozenset[int] = frozenset()
         self.ask_fast_path: Callable[[], None] | None = None
         """Makes the fast path call add_fast_path_counts() soon. None while the node has no fast path."""
+        self.uplink_port: Port | None = None
+        """Its frames have not arrived yet, because the real machine's faults and link lie behind it."""
         self._board = self._machine.switchboard
-        self._host_prefix = f"{self._machine.host.name}/"
+        self._servers: dict[tuple[int, bytes, int], set[int]] = {}
+        """The host's published ports, by the protocol, the address and the port to which they lead."""
         self._until = 0.0
         self._frames = 0
         self._unnamed: Counter[AddressedFlow] = Counter()
@@ -80,6 +91,7 @@ class FlowMeter:
             add_watcher(self._board, self._count_frame)
         self.ports, self._until = request.ports, max(self._until, now + request.duration_s)
         self._name_flows()
+        self._index_servers()
         if self.ask_fast_path is None:
             self._fast_tally = None
         else:
@@ -110,45 +122,84 @@ class FlowMeter:
         """Note that the kernel has not counted all of its frames."""
         self._fast_tally = None
 
+    def _index_servers(self) -> None:
+        self._servers = {}
+        for protocol, (_, number), serving, _ in self._machine.firewall.list_published_ports():
+            self._servers.setdefault((protocol, *serving), set()).add(number)
+
     def _name_flows(self) -> None:
         if self._tally is not None:
             self._tally.add(self._unnamed, self._namer, self._clock.now())
         self._unnamed.clear()
 
-    def _add(self, sighting: Sighting, port: str, head: ip.IpHeaderFields, amount: int) -> None:
-        source_port, destination_port = head.ports or (0, 0)
-        flow = AddressedFlow(
-            sighting,
-            port,
-            head.source,
-            head.destination,
-            source_port if source_port in self.ports else 0,
-            destination_port if destination_port in self.ports else 0,
-        )
+    def _add(self, flow: AddressedFlow, amount: int) -> None:
         self._unnamed[flow] += amount
         self._frames += 1
         if not self._frames % EXPIRY_FRAMES and self.is_counting() and len(self._unnamed) > FLOWS_MAX:
             self._name_flows()
 
-    def _count_frame(self, port: Port, frame: bytes, is_outgoing: bool) -> None:
-        if (head := ip.peek_ip_header_in_frame(frame)) is None:
-            return
-        if not port.name.startswith(self._host_prefix) or self._is_call_of_host(port, head, is_outgoing):
-            self._add("sent" if is_outgoing else "arrived", port.name, head, len(frame) - HEADER_BYTES)
+    def _if_published(self, port: int) -> int:
+        return port if port in self.ports else 0
 
-    def _is_call_of_host(self, port: Port, head: ip.IpHeaderFields, is_outgoing: bool) -> bool:
-        """Return whether the host itself uses a published port, and does not forward a container's packet."""
-        if port is not self._machine.lan_port or not head.ports or head.ports[is_outgoing] not in self.ports:
+    def _count_frame(self, port: Port, frame: bytes, is_outgoing: bool) -> None:
+        router = self._transit.router_owning_port(port.name)
+        if is_outgoing and not isinstance(router, LoadBalancerSandbox):
+            return
+        if port is self.uplink_port or (head := ip.peek_ip_header_in_frame(frame)) is None:
+            return
+        size = len(frame) - HEADER_BYTES
+        if router is None:
+            self._count_delivery(port.name, head, size)
+        elif not isinstance(router, LoadBalancerSandbox):
+            if self._is_reply_to_host(port, head):
+                self._count_delivery(port.name, head, size)
+        elif is_outgoing:
+            self._count_share_of_way(router.balancer, head, size)
+        elif head.protocol == PROTOCOL_ICMP:  # the balancer answers a ping itself
+            self._count_delivery(port.name, head, size)
+
+    def count_arrival_at_machine(self, frame: bytes) -> None:
+        """Count a frame that has reached the real machine."""
+        if self._tally is not None and (head := ip.peek_ip_header_in_frame(frame)) is not None:
+            self._count_delivery("", head, len(frame) - HEADER_BYTES)
+
+    def _count_delivery(self, port: str, head: ip.IpHeaderFields, size: int) -> None:
+        source_port = self._if_published(head.ports[0]) if head.ports else 0
+        sender = self._transit.senders.current
+        ends = head.source, head.destination, source_port, self._find_published_port(head)
+        self._add(AddressedFlow("delivered", port, *ends, b"", b"", sender.names if sender else ()), size)
+
+    def _find_published_port(self, head: ip.IpHeaderFields) -> int:
+        """Return the host's port that leads to a packet's destination; 0 if there is none."""
+        numbers = self._servers.get((head.protocol, head.destination, head.ports[1])) if head.ports else None
+        if not numbers:
+            return 0
+        if len(numbers) > 1:
+            came = self._transit.original_flow(self._machine.host, _flow_of(head))
+            if came is not None and came.destination[1] in numbers:
+                return came.destination[1]
+        return min(numbers)
+
+    def _count_share_of_way(self, balancer: Balancer, head: ip.IpHeaderFields, size: int) -> None:
+        if head.source == balancer.own:  # else it is a reply
+            _, (client, _), (called, port) = balancer.original_flow(_flow_of(head))
+            ends = client, called, 0, self._if_published(port)
+            self._add(AddressedFlow("balanced", "", *ends, head.destination, head.source), size)
+
+    def _is_reply_to_host(self, port: Port, head: ip.IpHeaderFields) -> bool:
+        """Return whether a published port answers the host itself, and not one of its containers."""
+        if port is not self._machine.lan_port or not head.ports or head.ports[0] not in self.ports:
             return False
-        flow = Flow(head.protocol, (head.source, head.ports[0]), (head.destination, head.ports[1]))
-        leaving = flow if is_outgoing else flow.reversed
+        leaving = _flow_of(head).reversed
         return self._machine.firewall.translator.original_flow(leaving) == leaving
 
     # -- LossListener -----------------------------------------------------------------------------
 
     def record_lost_frame(self, frame: bytes, count: int) -> None:
         if (head := ip.peek_ip_header_in_frame(frame)) is not None:
-            self._add("lost", "", head, count)
+            source_port, destination_port = map(self._if_published, head.ports or (0, 0))
+            ends = head.source, head.destination, source_port, destination_port
+            self._add(AddressedFlow("lost", "", *ends), count)
 
     def record_lost_in_transit(self, packet: bytes, peer: str = "", is_outgoing: bool = True) -> None:
         count = segment_count(packet)
@@ -160,3 +211,8 @@ class FlowMeter:
         if packet.startswith(esp.LABEL):
             packet = self._board.encryption.last_sealed if is_outgoing else b""
         self.record_lost_frame(packet[ENCAPSULATION_BYTES:] if packet.startswith(_VXLAN) else packet, count)
+
+
+def _flow_of(head: ip.IpHeaderFields) -> Flow:
+    source_port, destination_port = head.ports or (0, 0)
+    return Flow(head.protocol, (head.source, source_port), (head.destination, destination_port))

@@ -15,13 +15,14 @@ class NamedFlow(NamedTuple):
     kind: FlowKind
     source: str
     destination: str
+    way: str = ""
 
 
 class FlowNamer:
     """Names flows so that each packet counts once, although several ports see it.
 
-    A packet between two containers counts where it arrives. NAT hides the client from the server, so the
-    packets of a service's address or of a published port count at the client, in both directions.
+    A packet counts where it arrives. The fast path loses nothing behind its NAT, so there a request to a
+    service's address or a published port counts while it still has these addresses.
     """
 
     def __init__(
@@ -36,7 +37,7 @@ class FlowNamer:
 
     def name(self, flow: AddressedFlow) -> NamedFlow | None:
         """Return the flow under which these packets count; None if they count elsewhere, or nowhere."""
-        if flow.sighting != "arrived" and flow.destination_port and self._is_host(flow.destination):
+        if flow.sighting in ("sent", "lost") and flow.destination_port and self._is_host(flow.destination):
             return NamedFlow("port", "", str(flow.destination_port))
         if flow.sighting != "sent" and flow.source_port and self._is_host(flow.source):
             return NamedFlow("port", str(flow.source_port), "")
@@ -45,7 +46,13 @@ class FlowNamer:
         source, destination = (
             self._places.find_by_address(address, seen_from) for address in (flow.source, flow.destination)
         )
-        sender, receiver = _service_of(source), _service_of(destination)
+        sender, receiver = _service_of(source.names), _service_of(destination.names)
+        if flow.sighting == "balanced":
+            return self._name_share_of_way(flow, sender)
+        if flow.sighting == "delivered" and flow.source in self._balancers:
+            return self._name_arrival_at_task(flow, destination)
+        if flow.sighting == "delivered" and flow.destination_port and not sender:
+            return NamedFlow("port", "", str(flow.destination_port))
         if flow.sighting != "arrived" and sender and flow.destination in self._services:
             return NamedFlow("pair", sender, self._services[flow.destination])
         if flow.sighting == "sent":
@@ -56,8 +63,20 @@ class FlowNamer:
             return self._name_behind_balancer(source if source.names else destination)
         return None
 
+    def _name_share_of_way(self, flow: AddressedFlow, sender: str) -> NamedFlow | None:
+        way = _way_between(flow.balancer, flow.task)
+        if flow.destination in self._services:
+            return NamedFlow("pair", sender, self._services[flow.destination], way) if sender else None
+        return NamedFlow("port", "", str(flow.destination_port), way) if flow.destination_port else None
+
+    def _name_arrival_at_task(self, flow: AddressedFlow, task: ContainerLocation) -> NamedFlow:
+        network = self._swarm.view.networks.get(task.network_id)
+        if flow.senders and network is not None and not network.ingress:
+            return NamedFlow("pair", _service_of(flow.senders), _service_of(task.names))
+        return NamedFlow("way", "", "", _way_between(flow.source, flow.destination))
+
     def _name_behind_balancer(self, task: ContainerLocation) -> NamedFlow | None:
-        view, name = self._swarm.view, _service_of(task)
+        view, name = self._swarm.view, _service_of(task.names)
         if (network := view.networks.get(task.network_id)) is None:
             return None
         if not network.ingress:
@@ -87,9 +106,13 @@ class FlowNamer:
         }
 
 
-def _service_of(place: ContainerLocation) -> str:
-    """Return the service of a task, the name of any other container, and "" for NO_PLACE."""
-    if not place.names:
+def _way_between(balancer: bytes, task: bytes) -> str:
+    return f"{format_ip(balancer)} > {format_ip(task)}"
+
+
+def _service_of(names: tuple[str, ...]) -> str:
+    """Return the service of a task, the name of any other container, and "" without names."""
+    if not names:
         return ""
-    service = place.names[0].partition(".")[0]
-    return service if service in place.names else place.names[0]
+    service = names[0].partition(".")[0]
+    return service if service in names else names[0]

@@ -11,15 +11,15 @@ SAMPLE_MIN = 10
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, kw_only=True):
-    """What one node has put on one direction of a link. The link's load is the sum over all nodes."""
+    """What one node has counted for one direction of a link. The link's load is the sum over all nodes."""
 
     source: str
     destination: str
     packets: int = 0
     bytes: int = 0
-    """The IP packets that the link has carried, with the headers of VXLAN if they belong to an overlay."""
+    """The IP packets that have arrived at this node, with the headers of VXLAN if they are an overlay's."""
     drops: int = 0
-    """The packets that the link has lost, or had no room for."""
+    """The packets of this node that the link has lost, or had no room for."""
 
 
 class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):

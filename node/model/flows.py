@@ -4,8 +4,14 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-type FlowKind = Literal["link", "port", "pair"]
-type Sighting = Literal["sent", "arrived", "lost"]
+type FlowKind = Literal["link", "port", "pair", "way"]
+type Sighting = Literal["sent", "arrived", "delivered", "balanced", "lost"]
+"""Where packets were seen.
+
+* "sent" and "arrived": on the fast path, before and after its NAT. Both come after its losses.
+* "delivered": the switchboard has handed them to their receiver.
+* "balanced": a balancer has sent them on to a task, by the switchboard.
+"""
 
 
 class CountingRequest(NamedTuple):
@@ -21,6 +27,9 @@ class FlowTotal(msgspec.Struct, frozen=True, array_like=True):
 
     The ends of a link are sites. Those of a port are its number, and "" for its clients. Those of a pair are
     services or containers, and "" for a balancer, which hides the other end of a dropped packet.
+
+    A balancer also hides the sender of what arrives at a task. Those bytes have the kind "way" and no ends.
+    The balancer's node tells whose they are: a port or pair with the same ``way`` has what was sent on it.
     """
 
     kind: FlowKind
@@ -28,6 +37,8 @@ class FlowTotal(msgspec.Struct, frozen=True, array_like=True):
     destination: str
     bytes: int
     drops: int
+    way: str = ""
+    """The addresses of a balancer and a task."""
 
 
 class FlowTotals(msgspec.Struct, frozen=True, kw_only=True):
@@ -59,3 +70,8 @@ class AddressedFlow(NamedTuple):
     source_port: int
     """0 unless it is a published port, like ``destination_port``."""
     destination_port: int
+    task: bytes = b""
+    """The task that a balancer has chosen. The other addresses are those from before its NAT."""
+    balancer: bytes = b""
+    senders: tuple[str, ...] = ()
+    """The names of the sending container, if a fault between containers has the nodes pass them on."""

@@ -88,7 +88,7 @@ class NodeParts:
 
 
 class LinkDirection:
-    """Applies one direction of a link to the packets that this node puts on it."""
+    """Applies one direction of a link to the packets that this node puts on it, and counts those it gets."""
 
     def __init__(self, link: Link, topology: Topology, parts: NodeParts) -> None:
         self.link, self._parts = link, parts
@@ -122,13 +122,16 @@ class LinkDirection:
                 self._parts.counters.report_lost_in_transit(part)
                 continue
             carried.append((part, effect))
-            self._packets += segment_count(part)
-            self._bytes += _wire_bytes(part, extra_bytes)
             if effect.delay_s > 0:
                 self._parts.lateness.record_delay(effect.delay_s, entered_at)
         if dropped:
             self._count_drops(dropped)
         return carried
+
+    def count_arrival(self, frame: bytes, extra_bytes: int) -> None:
+        """Count a frame that has got across, and past the faults of the host at the other end."""
+        self._packets += segment_count(frame)
+        self._bytes += _wire_bytes(frame, extra_bytes)
 
     def _count_drops(self, dropped: int) -> None:
         self._drops += dropped

@@ -40,6 +40,12 @@ class MachineLink:
                 self._held += segment_count(part)
                 self._line.schedule_callback(effect.due, partial(self._release, effect.due, receiver, part))
 
+    def count_arrival(self, direction: Direction, frame: bytes) -> None:
+        """Count a frame that has passed both the link and the faults."""
+        link = self._directions[direction]
+        assert link is not None, "the machine lies in another site"
+        link.count_arrival(frame, -HEADER_BYTES)
+
     def _release(self, due: float, receiver: Callable[[bytes], None], frame: bytes) -> None:
         self._held -= segment_count(frame)
         self._parts.lateness.record_delivery(due, self._parts.clock.now())

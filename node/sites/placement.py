@@ -5,13 +5,15 @@ from collections.abc import Callable
 from shoal.kvstore.store import Store
 
 from ..config import NodeConfig
-from ..interfaces import ControlRpcTransport, Underlay
+from ..interfaces import Channel, ControlRpcTransport, Underlay
 from ..model.delays import LinkTraffic
 from .control import DistantControlTransport
 from .links import NodeParts, SiteLinks
 from .machine_link import MachineLink
 from .store import DistantStore
 from .underlay import LinkedUnderlay
+
+type DatagramReceiver = Callable[[Channel, str, bytes], None]
 
 
 class SitePlacement:
@@ -39,6 +41,18 @@ class SitePlacement:
             return underlay
         self._underlay = LinkedUnderlay(underlay, self._links, name_of)
         return self._underlay
+
+    def wrap_receiver(self, receive: DatagramReceiver) -> DatagramReceiver:
+        """Return a receiver that counts what arrives over the links. It belongs behind the node's faults."""
+        if self._underlay is None:
+            return receive
+        count_arrival = self._underlay.count_arrival
+
+        def count_and_receive(channel: Channel, source: str, datagram: bytes) -> None:
+            count_arrival(channel, source, datagram)
+            receive(channel, source, datagram)
+
+        return count_and_receive
 
     def build_machine_link(self) -> MachineLink | None:
         """Return the link to the user's machine; None if the machine lies in this node's site."""

@@ -53,6 +53,11 @@ class LinkedUnderlay:
                 self._count_lost(part)
         return True
 
+    def count_arrival(self, channel: Channel, source: str, datagram: bytes) -> None:
+        """Count a datagram from the node at ``source`` for its link, if it has crossed one."""
+        if (link := self._links.link_from(self._links.site_of(self._name_of(source)))) is not None:
+            link.count_arrival(datagram, _extra_bytes(channel, datagram))
+
     def _count_lost(self, datagram: bytes) -> None:
         self._counters.record_drop(DropReason.UNDERLAY_FULL, segment_count(datagram))
 

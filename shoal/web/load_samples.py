@@ -5,15 +5,20 @@ last reading, and a sample is recorded once every node has been read after its e
 """
 
 import math
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from shoal.node.model.flows import FlowCounts, FlowKind, FlowTotal, FlowTotals
 from shoal.web.journal import SAMPLES_MAX, ClusterEventJournal
 
 FLOWS_MAX = 100
 """A sample keeps so many ports and pairs, the busiest ones."""
+WAYS_MAX = 20_000
+"""The senders of so many ways from a balancer to a task are remembered, those that were used last."""
 
 
 class Sampling(NamedTuple):
@@ -29,6 +34,10 @@ def subject_key(kind: FlowKind, one: str, other: str = "") -> str:
     return " ".join((kind, *sorted((one, other))))
 
 
+type _Direction = tuple[str, bool]
+"""A subject, and whether the bytes go from the second end of its key to the first."""
+
+
 class _Reading(NamedTuple):
     at: float
     totals: FlowTotals
@@ -38,9 +47,19 @@ class _Reading(NamedTuple):
 class _Sample:
     flows: dict[str, list[float]] = field(default_factory=dict)
     """By subject: the bytes from the first end of its key to the second, those back, and the drops."""
+    arrived: defaultdict[str, float] = field(default_factory=lambda: defaultdict(float))
+    """By way from a balancer to a task: the bytes that have arrived, and whose sender is hidden."""
+    sent: dict[str, dict[_Direction, float]] = field(default_factory=dict)
+    """By the same ways: whose bytes the balancer has sent."""
     is_partial: bool = False
     """Whether only the links are known."""
     is_unknown: bool = False
+
+    def add(self, direction: _Direction, size: float, drops: float = 0.0) -> None:
+        subject, is_back = direction
+        amounts = self.flows.setdefault(subject, [0.0, 0.0, 0.0])
+        amounts[is_back] += size
+        amounts[2] += drops
 
 
 class LoadRecorder:
@@ -53,6 +72,10 @@ class LoadRecorder:
         self._samples: dict[int, _Sample] = {}
         self._next: int | None = None
         """The number of the first sample that is not recorded yet."""
+        self._senders: dict[str, dict[_Direction, float]] = {}
+        """For each way, what was sent on it in the latest sample that has anything."""
+        self._unclaimed: dict[str, float] = {}
+        """What has arrived in the latest sample, on ways whose senders were not known yet."""
 
     def record_counts(self, node: str, counts: FlowCounts) -> None:
         """Take the totals that a node has just sent."""
@@ -84,10 +107,10 @@ class LoadRecorder:
             self._mark_unknown(before.at, at)
         elif before is not None:
             at = max(at, before.at)
-            earlier = {_ends(total): total for total in before.totals.totals}
+            earlier = {_identify(total): total for total in before.totals.totals}
             shares = list(self._samples_between(before.at, at))
             for total in totals.totals:
-                old = earlier.get(_ends(total)) or FlowTotal(*_ends(total), 0, 0)
+                old = earlier.get(_identify(total)) or replace(total, bytes=0, drops=0)
                 if total != old:
                     _add_gain(shares, total, old)
         self._readings[key] = _Reading(at, totals)
@@ -115,7 +138,23 @@ class LoadRecorder:
                 self._record(number, sample)
         self._next = max(self._next or 0, end)
 
+    def _credit_arrivals(self, sample: _Sample) -> None:
+        """Share what has arrived on each way among the ports and pairs that have sent on it."""
+        for way, sent in sample.sent.items():
+            self._senders.pop(way, None)
+            self._senders[way] = sent
+        while len(self._senders) > WAYS_MAX:
+            del self._senders[next(iter(self._senders))]
+        # The task's node may have been read later than the balancer's.
+        arrivals = [*self._unclaimed.items(), *sample.arrived.items()]
+        self._unclaimed = {way: size for way, size in sample.arrived.items() if way not in self._senders}
+        for way, size in arrivals:
+            sent = self._senders.get(way, {})
+            for direction, part in sent.items():
+                sample.add(direction, size * part / sum(sent.values()))
+
     def _record(self, number: int, sample: _Sample) -> None:
+        self._credit_arrivals(sample)
         flows = {key: [round(amount, 1) for amount in amounts] for key, amounts in sample.flows.items()}
         links = [key for key in flows if key.startswith("link ")]
         others = [] if sample.is_partial else sorted(flows.keys() - links, key=lambda k: (-sum(flows[k]), k))
@@ -128,13 +167,19 @@ class LoadRecorder:
         self._journal.record_event("load", value)
 
 
-def _ends(total: FlowTotal) -> tuple[FlowKind, str, str]:
-    return total.kind, total.source, total.destination
+def _identify(total: FlowTotal) -> tuple[FlowKind, str, str, str]:
+    return total.kind, total.source, total.destination, total.way
 
 
 def _add_gain(shares: list[tuple[_Sample, float]], total: FlowTotal, old: FlowTotal) -> None:
-    key = subject_key(*_ends(total))
+    direction = subject_key(total.kind, total.source, total.destination), total.source > total.destination
     for sample, share in shares:
-        amounts = sample.flows.setdefault(key, [0.0, 0.0, 0.0])
-        amounts[total.source > total.destination] += share * (total.bytes - old.bytes)
-        amounts[2] += share * (total.drops - old.drops)
+        size = share * (total.bytes - old.bytes)
+        if not total.way:
+            sample.add(direction, size, share * (total.drops - old.drops))
+        elif total.kind == "way":
+            sample.arrived[total.way] += size
+        elif size > 0:
+            sent = sample.sent.setdefault(total.way, {})
+            sent[direction] = sent.get(direction, 0.0) + size
+            sample.add(direction, 0.0)  # so that it can be plotted, even if nothing arrives

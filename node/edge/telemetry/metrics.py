@@ -70,8 +70,8 @@ def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
 
 def _link_metrics(links: Sequence[LinkTraffic]) -> Iterator[Metric]:
     sites = "source", "destination"
-    packets = CounterMetricFamily("shoal_link_packets", "Packets that crossed to another site.", labels=sites)
-    sizes = CounterMetricFamily("shoal_link_bytes", "Bytes that crossed to another site.", labels=sites)
+    packets = CounterMetricFamily("shoal_link_packets", "Packets that arrived over a link.", labels=sites)
+    sizes = CounterMetricFamily("shoal_link_bytes", "Bytes that arrived over a link.", labels=sites)
     drops = CounterMetricFamily(
         "shoal_link_drops", "Packets that a link between sites dropped.", labels=sites
     )

@@ -131,7 +131,7 @@ def test_all_hosts_of_two_sites_share_their_link_and_its_queue() -> None:
         assert bits / (max(times) - min(times)) == pytest.approx(1e6, rel=0.01)
         assert max(took_s for _, _, took_s in arrivals) == pytest.approx(0.02 + 0.1, abs=0.011)
         assert drops(world) == {DropReason.LINK_QUEUE_FULL: 800 - len(arrivals)}
-        counted = [link for name in HOSTS["eu"] for link in world.running_agent(name).metrics.read().links]
+        counted = [link for name in world.hosts for link in world.running_agent(name).metrics.read().links]
         assert sum(link.drops for link in counted) == 800 - len(arrivals)
         assert sum(link.bytes for link in counted) == len(arrivals) * (1200 + OVERLAY_HEADERS_BYTES)
 
