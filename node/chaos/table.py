@@ -42,6 +42,11 @@ class ActiveFault:
     unread: str = ""
     """As in FaultCount."""
 
+    @property
+    def age_s(self) -> float:
+        """How long ago the fault began."""
+        return self.fault.end - self.remaining_s - self.fault.start
+
 
 @dataclass(frozen=True, slots=True)
 class FaultCount:
@@ -122,6 +127,7 @@ class FaultTable:
         self.lateness = LatenessMeter()
         self._active: dict[str, FaultApplier] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
+        self._last_ended: deque[Fault] = deque(maxlen=FAULTS_MAX)
         self.frame_sent_at: Callable[[float], float] = lambda now: now
         """Returns when the frame that is being forwarded left its container. Its delay counts from then."""
         self._injected = 0
@@ -164,7 +170,7 @@ class FaultTable:
         """End the given faults early, and return the ids of those that were active. Ignore unknown ids."""
         self._remove_expired_faults(now)
         healed = tuple(identity for identity in dict.fromkeys(ids) if identity in self._active)
-        self._remove_faults(healed)
+        self._remove_faults(healed, now)
         if healed:
             self._notify_listeners()
         return healed
@@ -175,6 +181,13 @@ class FaultTable:
         return tuple(
             ActiveFault(active.fault, active.fault.end - now, active.hits, active.unread)
             for active in self._active.values()
+        )
+
+    def list_ended_faults(self, after: float, now: float) -> tuple[ActiveFault, ...]:
+        """Return the last faults that have ended after a time. Their remaining time is 0 or negative."""
+        self._remove_expired_faults(now)
+        return tuple(
+            ActiveFault(fault, fault.end - now, 0) for fault in self._last_ended if fault.end > after
         )
 
     def fault_counts(self, now: float) -> tuple[FaultCount, ...]:
@@ -308,11 +321,13 @@ class FaultTable:
 
     def _remove_expired_faults(self, now: float) -> None:
         if now >= self._next_end:
-            self._remove_faults(tuple(a.fault.id for a in self._active.values() if now >= a.fault.end))
+            self._remove_faults(tuple(a.fault.id for a in self._active.values() if now >= a.fault.end), now)
 
-    def _remove_faults(self, ids: tuple[str, ...]) -> None:
+    def _remove_faults(self, ids: tuple[str, ...], now: float) -> None:
         for identity in ids:
-            self._ended.append(_fault_hit_counts(self._active.pop(identity), is_over=True))
+            ended = self._active.pop(identity)
+            self._ended.append(_fault_hit_counts(ended, is_over=True))
+            self._last_ended.append(replace(ended.fault, end=min(ended.fault.end, now)))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
         self.ways = {
             way for active in self._active.values() for way in _planes_and_directions(active.fault.scope)

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Collection, Coroutine, Hashable
 from functools import partial
 
 from shoal.cluster.connections import connect_node
+from shoal.cluster.live.node_processes import seconds_in_state
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load, require_running_cluster
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.config import NodeConfig
@@ -34,8 +35,8 @@ COUNT_S = 5.0
 """A node counts flows for so long after a poll, and a sample waits so long for a node."""
 LAST_POLL_S = 0.05
 """The time in which a node gets the counts of the fast path, after a poll has asked for them."""
-_Answer = State | tuple[Overview, Sequence[ActiveFault]]
-"""A node's overview and active faults, or the state that explains why it did not respond."""
+_Answer = State | tuple[Overview, Sequence[ActiveFault], float]
+"""A node's overview, its faults and the journal's time of them, or the state that explains its silence."""
 
 
 class ClusterPoller:
@@ -75,6 +76,8 @@ class ClusterPoller:
         self._tasks: dict[Hashable, asyncio.Task[None]] = {}
         self._wall_s = time.time() - time.monotonic()
         self._virtual_times: dict[str, float] = {}
+        self._node_times: dict[str, float] = {}
+        """The time of each node's last answer, by its own clock."""
         self._record_version = (0, 0)
         self._first_round: dict[str, _Answer] | None = None
         """The first responses, buffered until there is one for every node."""
@@ -181,15 +184,18 @@ class ClusterPoller:
             return "silent" if entry.state == "silent" else "dead"
         if entry.is_paused:
             return "frozen"
+        node = entry.config.name
         try:
             overview, faults, now = await client.fetch_overview(
-                self._recorder.counting_request(self._count_s)
+                self._recorder.counting_request(self._count_s), self._node_times.get(node, math.inf)
             )
         except NodeUnreachable, NodeError:
             return "silent"
+        self._node_times[node] = now
         if self.cluster.is_simulated:
-            self._sync_to_virtual_time(entry.config.name, now)
-        return overview, faults
+            self._sync_to_virtual_time(node, now)
+            return overview, faults, now
+        return overview, faults, self.monotonic_unix_time
 
     def _record_response(self, node: str, answer: _Answer) -> None:
         """Record the result of polling a node, for display on the live page.
@@ -205,9 +211,22 @@ class ClusterPoller:
             self._journal.record_state("unseen", "all", None)
         for name, response in answers.items():
             if isinstance(response, str):
-                self._recorder.record_unresponsive_node(name, response)
+                in_state_s = self._seconds_in_new_state(name, response)
+                self._recorder.record_unresponsive_node(name, response, in_state_s=in_state_s)
             else:
-                self._recorder.record_polled_state(name, *response)
+                overview, faults, at = response
+                in_state_s = self._seconds_in_new_state(name, "alive")
+                self._recorder.record_polled_state(name, overview, faults, at=at, in_state_s=in_state_s)
+
+    def _seconds_in_new_state(self, node: str, state: State) -> float:
+        """Return how long ago a node was killed, frozen or resumed, if the journal does not show that yet."""
+        before = (self._journal.get("host", node) or {"state": "alive"})["state"]
+        config = next((entry.config for entry in self.cluster.nodes if entry.config.name == node), None)
+        if config is None or before == state:
+            return 0.0
+        if state != "alive":
+            return seconds_in_state(config, "down")
+        return seconds_in_state(config, "up") if before == "frozen" else 0.0
 
     def _sync_to_virtual_time(self, node: str, now: float) -> None:
         if now < self._virtual_times.get(node, 0.0):  # `shoal rewind`

@@ -5,11 +5,14 @@ It opens a shell in CONTAINER. If CONTAINER is empty, it shows a prompt that acc
 
 import contextlib
 import os
+import re
 import shlex
 import shutil
 import signal
 import subprocess
 import sys
+
+_QUOTED_OR_OPERATOR = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|#.*|(?P<operator>[|&;<>]+|\$\(|`)""")
 
 
 def main(node: str, container: str) -> None:
@@ -27,7 +30,8 @@ def main(node: str, container: str) -> None:
     while True:
         signal.signal(signal.SIGINT, signal.default_int_handler)
         try:
-            words = shlex.split(input(f"{node}$ "), comments=True)
+            line = input(f"{node}$ ")
+            words = shlex.split(line, comments=True)
         except (KeyboardInterrupt, ValueError) as error:
             print(error)
             continue
@@ -35,11 +39,25 @@ def main(node: str, container: str) -> None:
             return
         if words == ["exit"]:
             return
-        if words[:1] == ["docker"]:
+        if operator := _shell_operator_in(line):
+            print(
+                f'This is no shell: it has no pipes or redirections, so "{operator}" does not work. '
+                f'Use a terminal of your own, after: eval "$(shoal env {node})"',
+                flush=True,
+            )
+        elif words[:1] == ["docker"]:
             signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is for the command
             subprocess.run([docker, *words[1:]], check=False)  # noqa: S603 - no shell
         elif words:
             print("Only docker commands run here, such as: docker ps", flush=True)
+
+
+def _shell_operator_in(line: str) -> str:
+    """Return the first operator of a shell outside quotes and comments, such as "|"; or ""."""
+    for part in _QUOTED_OR_OPERATOR.finditer(line):
+        if part["operator"]:
+            return part["operator"]
+    return ""
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@
 | call      | FROM TO PORT     | caller, callee and TCP port, once a watched packet has shown them  |
 | unseen    | all              | true while no page is open, so that nothing is recorded            |
 | event     |                  | a message                                                          |
+| peers     |                  | a node, and the peers that it has dropped, or has again            |
 | drops     |                  | node, network, reason, count                                       |
 | packet    |                  | its headers, its path, and its bytes as a pcapng block             |
 | connection|                  | its ends, its fate, and the steps of its first packet and answer   |
@@ -126,22 +127,22 @@ class ClusterEventJournal:
         """Return the latest value for each key of one kind of record, such as "host" or "fault"."""
         return {key: value for (record_kind, key), value in self._latest.items() if record_kind == kind}
 
-    def record_state(self, kind: str, key: str, value: Any) -> None:
+    def record_state(self, kind: str, key: str, value: Any, at: float | None = None) -> None:
         """Record a new value for a piece of state, such as ("host", "node-1"), unless it is unchanged.
 
-        The value None deletes the key.
+        The value None deletes the key. ``at`` is the time of a change that a poll has only now shown.
         """
         if value == self.get(kind, key):
             return
         self._latest[kind, key] = value
         if value is None:
             del self._latest[kind, key]
-        self._append_and_notify(Record(self.now, kind, key, value))
+        self._append_and_notify(Record(self.now if at is None else round(at, 6), kind, key, value))
 
     def record_event(self, kind: str, value: Any, at: float | None = None) -> None:
         """Append a one-off event to the journal, timestamped with the journal's current time.
 
-        Only packets and connections may be backdated, by passing their timestamp as ``at``.
+        Pass ``at`` for an event that has happened earlier.
         """
         self._append_and_notify(Record(self.now if at is None else round(at, 6), kind, "", value))
 

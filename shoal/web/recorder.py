@@ -6,13 +6,12 @@ from typing import Any, Literal
 
 from msgspec import structs
 
-from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.flows import CountingRequest
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
-from shoal.scenario.schema.fault_text import describe_active_fault
+from shoal.web.fault_spans import FaultRecorder
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.load_samples import LoadRecorder, Sampling
 
@@ -39,6 +38,8 @@ class NodeStateRecorder:
         """Without ``sampling``, no throughput is recorded."""
         self.journal = journal
         self._load = None if sampling is None else LoadRecorder(journal, sampling)
+        self._faults = FaultRecorder(journal)
+        self._changed_at: dict[str, float] = {}
         self._last: dict[str, Overview] = {}
         self._sent: Counter[str] = Counter()
         self._counted_since: float | None = None
@@ -47,19 +48,10 @@ class NodeStateRecorder:
         self._lookups_told_at: dict[str, float] = {}
 
     def advance_time(self, now: float) -> None:
-        """Advance the live page's event log to the time ``now``, ending expired faults on the way.
+        """Advance the live page's event log to the time ``now``.
 
         The packet rate of each network is also recomputed at regular intervals.
         """
-        for key, fault in sorted(
-            self.journal.latest_values_by_key("fault").items(), key=lambda entry: entry[1]["ends"]
-        ):
-            if fault["ends"] < now - RATE_S:  # time has jumped over its end
-                self.journal.advance_time(fault["ends"])
-                self._record_faults(
-                    fault["node"],
-                    {k: other for k, other in self.journal.latest_values_by_key("fault").items() if k != key},
-                )
         self.journal.advance_time(now)
         if self._counted_since is None:
             self._counted_since = now
@@ -84,21 +76,27 @@ class NodeStateRecorder:
         ports = frozenset(port.number for last in self._last.values() for port in last.host.ports)
         return CountingRequest(duration_s, ports)
 
-    def record_polled_state(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
-        """Record a node's state, faults, traffic and drops from one poll."""
+    def record_polled_state(
+        self,
+        node: str,
+        overview: Overview,
+        faults: Sequence[ActiveFault],
+        *,
+        at: float | None = None,
+        in_state_s: float = 0.0,
+    ) -> None:
+        """Record a node's state, faults, traffic and drops from one poll.
+
+        ``faults`` has those that have ended since the last poll, and then the active ones. ``at`` is the time
+        of the answer, if that is not now. The node is known to have been alive for ``in_state_s``.
+        """
         now = self.journal.now
         if not overview.host.is_behind or node not in self._up_to_date_at:
             self._up_to_date_at[node] = now
         is_behind = now - self._up_to_date_at[node] > BEHIND_S
-        self._record_host(node, {**structs.asdict(overview.host), "state": "alive", "is_behind": is_behind})
-        self._record_faults(
-            node,
-            {
-                f"{active.fault.id}/{node}": _fault_json(node, active, now)
-                for active in faults
-                if not active.fault.is_hidden
-            },
-        )
+        host = {**structs.asdict(overview.host), "state": "alive", "is_behind": is_behind}
+        self._record_host(node, host, now - in_state_s)
+        self._faults.record_poll(node, faults, now if at is None else at)
         if overview.topology is not None:
             self.journal.record_state("sites", "all", overview.topology)
         if self._load is not None and overview.flows is not None:
@@ -118,10 +116,11 @@ class NodeStateRecorder:
         if before.peers == overview.peers:
             return
         dropped = self._dropped_peers.setdefault(node, set())
-        if gone := [peer for peer in before.peers if peer not in overview.peers]:
-            self.journal.record_event("event", f"{node} has dropped {', '.join(gone)} from its peers")
-        if back := [peer for peer in overview.peers if peer in dropped]:
-            self.journal.record_event("event", f"{node} has {', '.join(back)} among its peers again")
+        gone = [peer for peer in before.peers if peer not in overview.peers]
+        back = [peer for peer in overview.peers if peer in dropped]
+        for peers, is_back in ((gone, False), (back, True)):
+            if peers:
+                self.journal.record_event("peers", {"node": node, "peers": peers, "is_back": is_back})
         self._dropped_peers[node] = dropped.union(gone).difference(back)
 
     def _record_failed_lookups(self, node: str, before: Overview, overview: Overview) -> None:
@@ -136,28 +135,32 @@ class NodeStateRecorder:
                 self.journal.record_event("event", text)
         self._lookups_told_at = told
 
-    def record_unresponsive_node(self, node: str, state: State) -> None:
-        """Record that a node did not respond. The page keeps showing its last known state."""
+    def record_unresponsive_node(self, node: str, state: State, *, in_state_s: float = 0.0) -> None:
+        """Record that a node did not respond. The page keeps showing its last known state.
+
+        The node is known to have had this state for ``in_state_s``.
+        """
         if self._load is not None:
             self._load.forget_node(node, may_send=state == "silent")
-        self._record_host(
-            node, {**(self.journal.get("host", node) or structs.asdict(HostOverview())), "state": state}
-        )
-        known = self.journal.latest_values_by_key("fault").items()
-        self._record_faults(
-            node, {key: fault for key, fault in known if state != "dead" and fault["ends"] > self.journal.now}
-        )
+        since = self.journal.now - in_state_s
+        host = self.journal.get("host", node) or structs.asdict(HostOverview())
+        self._record_host(node, {**host, "state": state}, since)
+        if state == "dead":
+            self._faults.record_death(node, since)
+        else:
+            self._faults.record_expiry(node)
 
-    def _record_host(self, node: str, host: dict[str, Any]) -> None:
-        before = self.journal.get("host", node)
+    def _record_host(self, node: str, host: dict[str, Any], since: float) -> None:
+        before, state = self.journal.get("host", node), host["state"]
         self.journal.record_state("host", node, host)
-        self.journal.record_state(
-            "absent", node, None if host["state"] == "alive" else f"{node} {_STATE_TEXTS[host['state']]}"
-        )
+        if before is None or before["state"] != state:
+            since = self._changed_at[node] = max(since, self._changed_at.get(node, since))
+            text = f"{node} {_STATE_TEXTS[state]}"
+            self.journal.record_state("absent", node, None if state == "alive" else text, since)
+            if before is not None:
+                self.journal.record_event("event", text, since)
         if before is None or before == host:
             return
-        if before["state"] != host["state"]:
-            self.journal.record_event("event", f"{node} {_STATE_TEXTS[host['state']]}")
         if before["has_store"] != host["has_store"]:
             self.journal.record_event(
                 "event", f"{node} {'reaches the store again' if host['has_store'] else 'has lost the store'}"
@@ -171,21 +174,6 @@ class NodeStateRecorder:
                     "event", f"{name} {_STATUSES.get(status, f'is {status}')} on {node}"
                 )
 
-    def _record_faults(self, node: str, faults: dict[str, Any]) -> None:
-        known = self.journal.latest_values_by_key("fault")
-        for key, fault in {**faults, **known}.items():
-            if fault["node"] == node and (key in known) != (key in faults):
-                self.journal.record_state("fault", key, faults.get(key))
-                is_old = key in faults and node not in self._last  # its start time is unknown
-                is_logged = any(
-                    other["id"] == fault["id"] and other["node"] != node for other in known.values()
-                )
-                if not is_old and not is_logged:
-                    where = "" if fault["containers"] or fault["to"] else f" on {node}"
-                    self.journal.record_event(
-                        "event", f"A fault {'begins' if key in faults else 'ends'}{where}: {fault['text']}"
-                    )
-
 
 def _container_statuses(containers: Sequence[ContainerOverview]) -> dict[str, str]:
     return {container.name: container.status for container in containers}
@@ -193,22 +181,3 @@ def _container_statuses(containers: Sequence[ContainerOverview]) -> dict[str, st
 
 def _drop_counts(overview: Overview) -> Counter[tuple[str, str]]:
     return Counter({(segment, reason): count for segment, reason, count in overview.drops})
-
-
-def _fault_json(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
-    kind, scope = seen.fault.kind, seen.fault.scope
-    cuts = kind.is_steady_cut
-    return {
-        "id": seen.fault.id,
-        "node": node,
-        "text": describe_active_fault(seen, in_words=True),
-        "cuts": cuts and not (Plane.CONTAINERS not in scope.planes and scope.selects_packets),
-        "peers": scope.peers,
-        "direction": scope.direction,
-        "planes": scope.planes,
-        "networks": scope.networks,
-        "containers": scope.containers,
-        "to": scope.to,
-        "hosts": scope.hosts,
-        "ends": round(now + seen.remaining_s, 3),
-    }

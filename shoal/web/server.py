@@ -33,6 +33,7 @@ WAITING_MAX = 5_000
 MESSAGE_BYTES_MAX = 65_536
 SEND_S = 0.1
 HEARTBEAT_S = 30.0
+NEEDS_TOKEN = "Open the whole address that Shoal has printed, with its token. `shoal web` prints a new one."  # noqa: S105
 READ_ONLY = "this page is read-only"
 
 
@@ -111,7 +112,7 @@ class LivePageServer:
         else:
             is_authorized = has_token and has_cookie
         if request.method != "GET" or not is_authorized:
-            raise PermissionError("Open the whole address that Shoal has printed, with its token.")
+            raise PermissionError(NEEDS_TOKEN)
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         headers = {

@@ -179,14 +179,17 @@ class NodeClient:
         return protobuf_to_struct(NodeStatus, response)
 
     async def fetch_overview(
-        self, counting: CountingRequest | None = None
+        self, counting: CountingRequest | None = None, ended_after: float = math.inf
     ) -> tuple[Overview, tuple[ActiveFault, ...], float]:
         """Fetch what the live page shows about this node.
 
-        Returns an overview of the node's state, its active faults, and its current time in seconds.
+        Returns an overview of the node's state, its faults, and its current time in seconds. The faults are
+        those that have ended after the node's time ``ended_after``, and the active ones.
         """
         duration_s, ports = counting or CountingRequest(0.0, frozenset())
-        request = inspection_pb2.OverviewRequest(count_for_s=duration_s, published_ports=sorted(ports))
+        request = inspection_pb2.OverviewRequest(
+            count_for_s=duration_s, published_ports=sorted(ports), ended_after=ended_after
+        )
         response = await self._call_rpc(self._inspection.Overview, request)
         faults = tuple(parse_active_fault(fault) for fault in response.faults)
         return msgspec.json.decode(response.overview, type=prepared(Overview)), faults, response.now

@@ -68,11 +68,10 @@ class InspectionService:
 
     async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         now = self._clock.now()
-        faults = [
-            active_fault_to_protobuf(active)
-            for active in self._faults.list_active_faults(now)
-            if not active.fault.is_hidden
-        ]
+        known = self._faults.list_ended_faults(request.ended_after, now) + self._faults.list_active_faults(
+            now
+        )
+        faults = [active_fault_to_protobuf(seen) for seen in known if not seen.fault.is_hidden]
         ports = frozenset(port for port in request.published_ports if 0 < port < 1 << 16)
         counting = CountingRequest(request.count_for_s, ports) if request.count_for_s > 0 else None
         overview = msgspec.json.encode(self._overview(counting))

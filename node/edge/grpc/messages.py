@@ -148,6 +148,7 @@ def active_fault_to_protobuf(seen: ActiveFault) -> Any:
     return chaos_pb2.Fault(
         fault_id=seen.fault.id,
         remaining_s=seen.remaining_s,
+        age_s=seen.age_s,
         scope=_fault_scope_to_protobuf(seen.fault.scope),
         hits=seen.hits,
         unread=seen.unread,
@@ -158,10 +159,11 @@ def active_fault_to_protobuf(seen: ActiveFault) -> Any:
 def parse_active_fault(message: Any) -> ActiveFault:
     """Convert a protobuf Fault message to an ActiveFault.
 
-    The fault's times are relative to now: it starts at 0, and ends after its remaining seconds.
+    The fault's times are relative to now: its start is 0 or negative.
     """
     kind = _parse_fault_kind(message)
-    fault = Fault(message.fault_id, kind, _parse_fault_scope(message.scope, kind), 0.0, message.remaining_s)
+    scope = _parse_fault_scope(message.scope, kind)
+    fault = Fault(message.fault_id, kind, scope, -message.age_s, message.remaining_s)
     return ActiveFault(fault, message.remaining_s, message.hits, message.unread)
 
 

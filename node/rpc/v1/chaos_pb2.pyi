@@ -316,12 +316,13 @@ class FaultCount(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ..., dropped_peers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Fault(_message.Message):
-    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
+    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "age_s", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     REMAINING_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
+    AGE_S_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     LOSS_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -342,6 +343,7 @@ class Fault(_message.Message):
     scope: Scope
     hits: int
     unread: str
+    age_s: float
     partition: Partition
     loss: Loss
     delay: Delay
@@ -357,7 +359,7 @@ class Fault(_message.Message):
     held_reply: HeldReply
     forged_answer: ForgedAnswer
     delayed_call: DelayedCall
-    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
+    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., age_s: _Optional[float] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
 
 class HealRequest(_message.Message):
     __slots__ = ("fault_ids", "all")

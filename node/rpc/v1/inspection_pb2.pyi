@@ -8,12 +8,14 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class OverviewRequest(_message.Message):
-    __slots__ = ("count_for_s", "published_ports")
+    __slots__ = ("count_for_s", "published_ports", "ended_after")
     COUNT_FOR_S_FIELD_NUMBER: _ClassVar[int]
     PUBLISHED_PORTS_FIELD_NUMBER: _ClassVar[int]
+    ENDED_AFTER_FIELD_NUMBER: _ClassVar[int]
     count_for_s: float
     published_ports: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, count_for_s: _Optional[float] = ..., published_ports: _Optional[_Iterable[int]] = ...) -> None: ...
+    ended_after: float
+    def __init__(self, count_for_s: _Optional[float] = ..., published_ports: _Optional[_Iterable[int]] = ..., ended_after: _Optional[float] = ...) -> None: ...
 
 class OverviewResponse(_message.Message):
     __slots__ = ("overview", "faults", "now")

@@ -5,9 +5,11 @@ node's main process closes, but a frozen keeper cannot notice that, and must be 
 """
 
 import signal
+import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import Literal
 
 from shoal.cluster.live import fast_path
 from shoal.cluster.processes import (
@@ -28,6 +30,8 @@ from shoal.system.machine import timeouts
 
 PAUSED = "paused"
 """The marker file of a node that Shoal has frozen, which tells that apart from anybody else's SIGSTOP."""
+CHANGED = "changed"
+"""A file that says whether Shoal has last taken a node "down" or brought it "up". Its time says when."""
 STOP_S = 5.0
 SYNCS_S = timeouts.HANG_S
 """How long an injected power failure waits for the data folders to finish their pending sync calls."""
@@ -40,9 +44,25 @@ def is_node_alive_and_unfrozen(process: ProcessIdentity | None, config: NodeConf
     )
 
 
+def _note_change(config: NodeConfig, state: Literal["down", "up"]) -> None:
+    with suppress(OSError):  # the disk is full
+        (config.directory / CHANGED).write_text(state)
+
+
+def seconds_in_state(config: NodeConfig, state: Literal["down", "up"]) -> float:
+    """Return how long ago Shoal has killed or frozen a node, or resumed it; 0 if that is not known."""
+    path = config.directory / CHANGED
+    try:
+        return max(0.0, time.time() - path.stat().st_mtime) if path.read_text() == state else 0.0
+    except OSError:
+        return 0.0
+
+
 def freeze(*nodes: NodeEntry) -> bool:
     """Freeze nodes and their containers with SIGSTOP. Return False if any of the nodes was not running."""
     for node in nodes:
+        if is_process_alive(node.process):
+            _note_change(node.config, "down")
         fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
         with suppress(OSError):  # the disk is full
             (node.config.directory / PAUSED).touch()
@@ -69,6 +89,8 @@ def resume(node: NodeEntry) -> bool:
 
     The node's keeper process gets the signal too, and then resumes the node's containers.
     """
+    if (node.config.directory / PAUSED).exists():
+        _note_change(node.config, "up")
     (node.config.directory / PAUSED).unlink(missing_ok=True)
     for keeper in _keeper_processes(node):
         send_signal(keeper, signal.SIGCONT)
@@ -99,6 +121,8 @@ def kill(node: NodeEntry, on_unfinished: Callable[[], None] = lambda: None) -> b
     The node's data folders first get time to finish pending syncs. If that times out, ``on_unfinished`` is
     called.
     """
+    if is_process_alive(node.process):
+        _note_change(node.config, "down")
     # A host without power sends no FIN or RST, so cut the fast path before the kernel closes its sockets.
     fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=True)
     if (

@@ -154,6 +154,7 @@ class LiveClusterSupervisor:
         )
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         (entry.config.directory / node_processes.PAUSED).unlink(missing_ok=True)
+        (entry.config.directory / node_processes.CHANGED).unlink(missing_ok=True)
         reader, writer = os.pipe()
         signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)  # or the child would pass its first signals to us
         try:

@@ -74,6 +74,7 @@ class _SimulationPoller:
         self._world, self._journal, self._recorder = world, journal, NodeStateRecorder(journal, sampling)
         self._captures: dict[str, tuple[Agent, Capture]] = {}
         self._names: dict[str, str] = {}
+        self._polled_at: dict[str, float] = {}
         self._walks = PacketPathRecorder(journal, lambda: self._names)
 
     def poll_nodes(self, *, is_last: bool = False) -> None:
@@ -90,7 +91,9 @@ class _SimulationPoller:
                 self._recorder.record_unresponsive_node(node, "frozen" if world.is_frozen(node) else "dead")
                 continue
             overview = agent.overview.read(self._recorder.counting_request(math.inf))
-            self._recorder.record_polled_state(node, overview, agent.faults.list_active_faults(now))
+            ended = agent.faults.list_ended_faults(self._polled_at.get(node, math.inf), now)
+            self._polled_at[node] = now
+            self._recorder.record_polled_state(node, overview, ended + agent.faults.list_active_faults(now))
             if node not in self._captures or self._captures[node][0] is not agent:
                 self._names[agent.config.underlay_address] = node
                 self._captures[node] = (

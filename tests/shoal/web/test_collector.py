@@ -14,7 +14,7 @@ from tests.support.waiting import until
 async def test_no_host_is_recorded_before_all_have_answered(monkeypatch, tmp_path):
     nodes = [
         SimpleNamespace(
-            config=SimpleNamespace(name=name, underlay_address=name),
+            config=SimpleNamespace(name=name, underlay_address=name, directory=tmp_path),
             state="running",
             process=None,
             is_alive=name != "node-3",
@@ -28,7 +28,7 @@ async def test_no_host_is_recorded_before_all_have_answered(monkeypatch, tmp_pat
     slow_node_answers, answers = asyncio.Event(), Counter()
 
     def connect_node(config, _timeout_s):
-        async def overview(_counting):
+        async def overview(_counting, _ended_after):
             if config.name == "node-1":
                 await slow_node_answers.wait()
             answers[config.name] += 1

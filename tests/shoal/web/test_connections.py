@@ -57,8 +57,8 @@ def test_connections_have_names_and_fates(played):
 def test_a_failed_lookup_and_a_dropped_peer_are_events(played):
     events = values(played, "event")
     assert events.count('probe on node-1 cannot look up "db": no such name') == 1
-    assert "node-1 has dropped node-3 from its peers" in events
-    assert "node-1 has node-3 among its peers again" in events
+    for is_back in (False, True):
+        assert {"node": "node-1", "peers": ["node-3"], "is_back": is_back} in values(played, "peers")
 
 
 @pytest.mark.slow
