@@ -1,7 +1,9 @@
 """Reduces a run's requests to what its HTML report draws, so that a million of them fit in a page."""
 
 import math
-from collections.abc import Iterator
+import random
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -16,17 +18,17 @@ PER_INTERVAL_MIN = 20
 COVERED_MIN = 0.9
 """An interval at either end is left out unless the traffic ran for this share of it."""
 OVER_TIME = ("time_s", "requests", "errors", "rate_per_s", "p50_s", "p95_s", "p99_s")
-DOTS_MAX = 50_000
+DOTS_MAX = 10_000
+"""How many dots a plot has for each outcome."""
 
 
 class Dot(NamedTuple):
-    """A request in the plot of latencies, which stands for ``weight`` requests."""
+    """A request in the plot of latencies."""
 
     at: float
     took_s: float
     ok: bool
     said: str
-    weight: int
 
 
 def interval_width_s(lasted_s: float, count: int) -> float:
@@ -56,20 +58,31 @@ def over_time_data(requests: Requests, first_fault_at: float) -> dict[str, Any]:
     return {"width_s": width_s, "heads": OVER_TIME, "rows": rows}
 
 
+def thinned(count: int) -> Sequence[int]:
+    """Return which of so many requests get a dot. Every n-th one could be all of one client, so draw them."""
+    return range(count) if count <= DOTS_MAX else sorted(random.Random(0).sample(range(count), DOTS_MAX))
+
+
 def dots_of(source: Source) -> list[Dot]:
-    """Return the requests in order. Of more than DOTS_MAX, each dot stands for several with its outcome."""
+    """Return the requests that get a dot, in order. Failures are thinned apart, so that rare ones show."""
     requests, samples = source.requests, source.samples
     failures = column_of(samples, "failure")[positions_of(samples, source.position)]
-    room = DOTS_MAX if len(requests.at) <= DOTS_MAX else DOTS_MAX // 2
     dots = []
     for ok in (True, False):
         alike = np.flatnonzero(requests.ok == ok)
-        step = max(1, math.ceil(len(alike) / room))
-        for place, each in enumerate(alike[::step].tolist()):
+        for each in (alike[place] for place in thinned(len(alike))):
             at, took_s = float(requests.at[each]), float(requests.took_s[each])
-            weight = min(step, len(alike) - place * step)
-            dots.append(Dot(round(at, 6), took_s, ok, samples.failures[failures[each]].said, weight))
+            dots.append(Dot(round(at, 6), round(took_s, 7), ok, samples.failures[failures[each]].said))
     return sorted(dots)
+
+
+def count_failures(source: Source) -> Counter[str]:
+    """Count the failed requests by their words."""
+    samples, counts = source.samples, Counter[str]()
+    failed = column_of(samples, "failure")[positions_of(samples, source.position)][~source.requests.ok]
+    for number, count in enumerate(np.bincount(failed).tolist()):
+        counts[samples.failures[number].said] += count
+    return +counts
 
 
 def changes_of_outcome(source: Source, most: int) -> tuple[list[tuple[float, bool, str]], int]:

@@ -1,15 +1,14 @@
 """Builds the data for a run's HTML report: its summary, plots and timeline. web/page/run.js renders it."""
 
-from collections.abc import Iterator
 from typing import Any
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.report import sequence_diagram
+from shoal.report.run_plots import duplicated_writes, traffic_figures, traffic_plots
 from shoal.report.summary import summary, undecided_reasons
-from shoal.report.system_under_test import duplicated_writes, system_report_data, traffic_plots
-from shoal.report.traffic_table import HEADS, describe_missed_rate, describe_timing, traffic_table_rows
+from shoal.report.system_under_test import fault_time_spans, system_report_data
 from shoal.runs.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
@@ -17,10 +16,9 @@ from shoal.scenario.results.samples import Samples
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-lazy from shoal.report.request_series import changes_of_outcome, over_time_data
+lazy from shoal.report.request_series import changes_of_outcome
 
 STORY_MAX, FAILURES_MAX, BARS_MAX = 2_000, 10, 400
-FAULTS_MAX = 200
 
 
 def run_page_data(scenario: Scenario, result: Result, again: str, origin: float = 0.0) -> dict[str, Any]:
@@ -40,6 +38,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
     return {
         "title": scenario.title,
         "origin": origin,
+        "timing": result.timing,
         "is_fork": isinstance(scenario, ScenarioWithChangedFaults) and scenario.is_fork,
         "run": {
             "about": scenario.about.strip(),
@@ -54,7 +53,8 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "plots": [] if system else [*traffic_plots(scenario, result)],
             "undecided": undecided_reasons(verdict),
             "moments": [_times_related_to_finding(finding, result) for finding in verdict.findings],
-            "traffic": [*_traffic_figures(result)],
+            "traffic": [*traffic_figures(scenario, result)],
+            "faults": [*fault_time_spans(result)],
             "lanes": _timeline_lanes(scenario, result),
             "forks": [
                 {"step": number + 1, "what": describe_step(scenario.timeline[number]), "until": until}
@@ -62,22 +62,6 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             ],
         },
     }
-
-
-def _traffic_figures(result: Result) -> Iterator[dict[str, Any]]:
-    """Yield the table of each entry of `traffic`, and its rate and percentiles over time."""
-    for traffic, source in zip(result.traffic, result.sources(), strict=True):
-        yield {
-            "name": traffic.name,
-            "missed_rate": describe_missed_rate(traffic),
-            "timing": describe_timing(traffic),
-            "heads": HEADS,
-            "rows": [*traffic_table_rows(traffic, FAULTS_MAX)],
-            "is_cut": len(traffic.faults) > FAULTS_MAX,
-            "over_time": over_time_data(
-                source.requests, min((each.at for each in traffic.faults), default=0.0)
-            ),
-        }
 
 
 def _times_related_to_finding(finding: Finding, result: Result) -> list[tuple[float, str]]:

@@ -40,12 +40,13 @@ def traffic_table_rows(traffic: TrafficResult, faults_max: int) -> Iterator[Traf
     """
     yield _build_row("", "in all", traffic.total)
     for fault in traffic.faults[:faults_max]:
-        yield _build_row(f"{fault.at:.1f} s: {fault.what}{_describe_recovery(fault)}", "before", fault.before)
+        yield _build_row(f"{fault.at:.1f} s: {fault.what}{describe_recovery(fault)}", "before", fault.before)
         yield _build_row("", "during", fault.during)
         yield _build_row("", "after", fault.after)
 
 
-def _describe_recovery(fault: StatisticsAroundFault) -> str:
+def describe_recovery(fault: StatisticsAroundFault) -> str:
+    """Return a clause on how long the clients were not served, to follow a fault's text; or ""."""
     if fault.recovery_state == "not recovered":
         return "; the clients were not served again for good"
     return f"; served again after {format_latency(fault.recovery_s)}" if fault.recovery_s else ""

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from typing import Any, Protocol
 
 from shoal.node.config import NodeConfig
+from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME
 from shoal.system.advice.suggestions import suggested_command
 from shoal.web.actions import PageCommandRunner
 from shoal.web.collector import ClusterPoller
@@ -47,6 +48,7 @@ class ClusterPageSource:
         self.about: dict[str, Any] = {
             "title": f"Cluster {name}",
             "origin": 0.0 if cluster.is_simulated else None,
+            "timing": VIRTUAL_TIME if cluster.is_simulated else REAL_TIME,
             "command": suggested_command("{}", name),
             "is_remote": cluster.is_remote,
         }

@@ -1,11 +1,14 @@
 // The details panel, with the selected item and its actions, and the lists of faults, drops and events.
 import { html, nothing } from "./vendor/lit-html.js";
-import { addressesIn, containerRow, driverOf, faultsOf, kindOf, stateOf, problemOf } from "./drawing.js";
+import { containerRow } from "./drawing.js";
+import { eventsOf, lastEvents } from "./events.js";
 import { action, byName, choice, command } from "./parts.js";
+import { download } from "./saving.js";
 import { withSiteNames } from "./sites.js";
 import { LOST_S, WORDS, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
+import { addressesIn, driverOf, faultsOf, kindOf, problemOf, stateOf } from "./swarm_text.js";
 
-const LINES = 5, EVENTS = 12;
+const LINES = 5;
 const HOST_LIST = /[\w.-]+(,(your machine|[\w.-]+))+/g; // as in the text of a fault
 const DURATIONS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
 
@@ -50,9 +53,7 @@ function ofContainer(page, host, container) {
 
 function save(page, packets) {
   const bytes = [page.about.pcapng, ...packets.map((packet) => packet.value.block)].map((text) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0)));
-  const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(new Blob(bytes)), download: "shoal.pcapng" });
-  link.click();
-  URL.revokeObjectURL(link.href);
+  download("shoal.pcapng", bytes);
 }
 
 function ofNetwork(page, network) {
@@ -106,15 +107,18 @@ export function details(page, { hosts, networks }) {
 export function lists(page, { hosts, faults, drops, change, topology }) {
   const list = ([title, items]) => html`<h2>${title}</h2><ul aria-label=${title}>${byName(items, (item) => html`<li>${item.content}</li>`)}</ul>`;
   const numbered = (contents) => contents.map((content, name) => ({ name, content }));
+  const spans = faults.length ? page.journal.spans("fault") : [];
+  const began = (parts) => page.clock(Math.min(...spans.filter((span) => parts.includes(span.value)).map((span) => span.from)));
   const fault = ([id, parts]) =>
-    ({ name: id, content: html`${faultText(parts, topology)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
+    ({ name: id, content: html`${faultText(parts, topology)}. It began at ${began(parts)}, and ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
   const away = hosts.filter((host) => ["dead", "frozen"].includes(host.state)).map((host) => `${host.name} is ${host.state}.`);
   const drop = (loss) => html`${counted(loss.count, "packet")} on ${loss.node}: <b title=${loss.reason}>${WORDS[loss.reason]}</b>, ${page.about.meanings[loss.reason]}`;
-  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value).replace(HOST_LIST, (names) => (topology ? withSiteNames(topology, names.split(",")).join(",") : names))}`;
+  const line = ({ at, text }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(text).replace(HOST_LIST, (names) => (topology ? withSiteNames(topology, names.split(",")).join(",") : names))}`;
+  const event = (one) => (one.parts.length > 1 ? html`<details><summary>${line(one)}</summary>${one.parts.map((part) => html`<div>${line(part)}</div>`)}</details>` : line(one));
   const all = [
     ["Faults", [...numbered(change ? [...away, change] : away), ...[...groupedBy(faults, (part) => part.id)].map(fault)]],
     [`Lost in the last ${LOST_S} s`, numbered(drops.slice(0, LINES).map(drop))],
-    ["Events", numbered(page.journal.between("event", -Infinity, page.moment).slice(-EVENTS).reverse().map(event))],
+    ["Events", numbered(lastEvents(eventsOf(page.journal).filter(({ at }) => at <= page.moment)).map(event))],
   ];
   if (!all.some(([, items]) => items.length)) return nothing;
   return html`<section class="box" aria-label="Faults, drops and events">${all.map((one) => (one[1].length ? list(one) : nothing))}</section>`;

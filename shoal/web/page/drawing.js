@@ -4,44 +4,14 @@ import { callGraph } from "./graph.js";
 import { linkViews, siteHeads } from "./links.js";
 import { byName, table } from "./parts.js";
 import { WORDS, counted, figure, groupedBy, isBetween, isSelective, listed, withoutIds } from "./swarm.js";
+import { STATES, addressesIn, faultsOf, kindOf, problemOf, stateOf, swarmTables, tasksOf, troubleOf } from "./swarm_text.js";
 
 const CARDS_MAX = 12; // beyond this, hosts are narrow strips that only show container counts
 const BESIDE_MAX = 5; // with more columns than this, the drawing takes the page's whole width
 const ROWS_MAX = 8; // a host with more containers gets several columns, while there is room
-const STATES = { alive: "✓ alive", silent: "? silent", frozen: "❄ frozen", dead: "✕ dead" };
-
-export function stateOf(host) {
-  return host.state === "alive" && host.isCutOff ? "✂ cut off" : STATES[host.state];
-}
-
-export function kindOf(container) {
-  return `${container.is_simulated ? "emulated" : "real"} ${container.service ? `task of ${container.service}` : "container"}`;
-}
-
-export function problemOf(host, named = listed) {
-  if (host.state !== "alive") return "as last seen";
-  if (host.unreached.length) return `✂ no path to ${named(host.unreached)}`;
-  if (!host.has_store) return "✂ no path to the store";
-  if (host.faults.length) return `⚠ ${host.faults[0].text}`;
-  if (host.silent_peers.length) return `? no answer from ${named(host.silent_peers)}`;
-  return host.is_behind ? "⚠ its view is behind" : "";
-}
-
-export function driverOf(network) {
-  return network.is_encrypted ? `encrypted ${network.driver}` : network.driver;
-}
-
-/** Returns a container's addresses in a network: one, or one of each family. */
-export function addressesIn(container, network) {
-  return [...new Set([container.addresses[network], container.addresses6?.[network]])].filter(Boolean);
-}
 
 function shapeOf({ status, service, is_simulated: isSimulated }) {
   return status !== "running" ? "✕" : service ? (isSimulated ? "◇" : "◆") : isSimulated ? "○" : "●";
-}
-
-export function faultsOf(container) {
-  return [...new Set(container.faults.map((fault) => fault.text))].join("; ");
 }
 
 /** Returns how many lines the containers of a host need. A second address takes most of another line. */
@@ -142,7 +112,7 @@ export function drawing(page, swarm) {
       ${hosts.map(border)}<canvas aria-hidden="true"></canvas>
     </div></div>
     ${drops.length && !page.step ? html`<p class="bad">◯ Drops on ${listed(dropping)}: ${WORDS[drops[0].reason]}</p>` : nothing}
-    ${services.length && !page.step ? html`<p>Services: ${services.map((service) => html`<span class="chip">◆ ${service.name} ${service.running}${service.wanted === null ? "" : ` of ${service.wanted}`}${service.cutOff ? `, ✂ ${service.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
+    ${services.length && !page.step ? html`<p>Services: ${services.map((service) => html`<span class="chip">◆ ${service.name} ${[tasksOf(service), troubleOf(service)].filter(Boolean).join(", ")}</span> `)}</p>` : nothing}
     ${linkViews(page, swarm)}
   </section>`;
 }
@@ -168,13 +138,8 @@ export function calls(page, swarm) {
     <p class="soft">Only the TCP connections in the recorded packets, up to this moment.</p></section>`;
 }
 
-export function asTable(page, { hosts, networks }) {
-  const tables = () => [
-    table(["Host", "State", "Problem"], hosts.map((host) => [host.name, stateOf(host), problemOf(host)])),
-    table(["Network", "Driver", "Packets a second", "Cut at"], networks.map((network) => [network.name, driverOf(network), network.rate, [...network.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`)).join(", ")])),
-    hosts.some((host) => host.containers.length) ? table(["Container", "Host", "Kind", "Status", "Addresses"], hosts.flatMap((host) => host.containers.map((container) =>
-      [container.name, host.name, kindOf(container), [container.status, faultsOf(container)].filter(Boolean).join("; "), Object.keys(container.addresses).map((network) => `${network} ${addressesIn(container, network).join(" and ")}`).join(", ")]))) : nothing,
-  ];
+export function asTable(page, swarm) {
+  const tables = () => swarmTables(swarm, page.moment).map(([heads, rows]) => table(heads, rows));
   return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
     <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;
 }

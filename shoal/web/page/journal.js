@@ -62,9 +62,9 @@ export class Journal {
     return entries.slice(countUntil(entries, after), countUntil(entries, until));
   }
 
-  /** Returns the intervals in which states of one kind held: {from, until, value}. */
+  /** Returns the intervals in which states of one kind held: {from, until, value, isOver}. */
   spans(kind) {
     return [...this.#of(kind).values()].flatMap((entries) =>
-      entries.flatMap(({ at, value }, n) => (value === null ? [] : [{ from: at, until: entries[n + 1]?.at ?? this.now, value }])));
+      entries.flatMap(({ at, value }, n) => (value === null ? [] : [{ from: at, until: entries[n + 1]?.at ?? this.now, value, isOver: n + 1 < entries.length }])));
   }
 }

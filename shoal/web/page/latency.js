@@ -1,13 +1,15 @@
-// Plots the latency and the outcome of operations over time, on a canvas. Every operation is drawn.
+// Plots the latency and the outcome of operations over time, on a canvas.
+import { countOf, percentilesOf, weightOf } from "./figures.js";
 import { groupedBy } from "./swarm.js";
 
 export const PAD = 9; // pixels above and below the scale, so that no mark is cut off
 export const STRIP = 16; // the height of one outcome's strip below the scale
 const NEAR_PIXELS = 16, SHORTEST_S = 1e-5;
-const TICK_PIXELS = 18, ROW_PIXELS = 20, TEXT_PIXELS = 24, DECADE_PIXELS = 75, CLIENTS_HEIGHT = 280;
+const TICK_PIXELS = 18, ROW_PIXELS = 20, DECADE_PIXELS = 75, CLIENTS_HEIGHT = 280;
 const BIN_PIXELS = 24, LEVEL_PIXELS = 72, JUDGED_PIXELS = 800; // the last is the width at which the levels of clients are compared
 const FAR = 3, OUTLIER_SHARE = 0.05; // an outlier is so many times beyond all successes, and outliers are so few
 const CLIENT_COLORS = ["--ok", "--second", "--third", "--fourth", "--soft"];
+const LABEL_SHIFTS = [-8, 20, -22, 34, -36]; // pixels from a level down to the foot of its label, the best first
 const LEVEL = 0.1; // latencies that differ by less than this share are on one level
 
 /** Each outcome has a shape of its own. A shape is an SVG path around 0,0, so the legend and the canvas share it. */
@@ -24,12 +26,12 @@ export function duration(seconds) {
   return seconds < 1 ? `${Number((1000 * seconds).toPrecision(3))} ms` : `${Number(seconds.toPrecision(3))} s`;
 }
 
-/** Returns the median latency of some points. A point that stands for several calls has their number as its seventh field. */
-export function medianOf(points) {
-  let half = points.reduce((sum, point) => sum + (point[6] ?? 1), 0) / 2;
-  return [...points].sort((a, b) => a[1] - b[1]).find((point) => (half -= point[6] ?? 1) <= 0)[1];
+export function pointText([began, latency, mark, who, what, said], when = `${began.toFixed(3)} s`) {
+  const outcome = { lost: "confirmed, then lost", doubled: "written once, but a read has it more than once", wrong: "succeeded, in conflict with another operation" }[mark] ?? MARKS[mark].words;
+  return `${when}, ${who}: ${what}; ${latency === null ? "no reply" : duration(latency)}; ${outcome}${said ? `: ${said}` : ""}`;
 }
 
+const medianOf = (points) => percentilesOf(points, [50])[0];
 const isNear = (a, b) => Math.abs(a - b) <= LEVEL * b;
 
 /** Returns the least and the most latency of some points. */
@@ -60,7 +62,7 @@ function clientsApart(points, part) {
   return levels.some((a) => levels.some((b) => differ(a, b))) ? new Map([...clients].sort(([a], [b]) => a.localeCompare(b))) : null;
 }
 
-/** One plot. A point is [began, latency or null, mark, who, what, said], as ../../report/system_under_test.py makes it. */
+/** One plot. A point is [began, latency or null, mark, who, what, said], as ../../report/run_plots.py makes it. */
 export class Latency {
   hidden = new Set();
 
@@ -107,6 +109,17 @@ export class Latency {
     return this.clients ? [...this.clients].map(([client, points], n) => [client, points, CLIENT_COLORS[n]]) : [["", this.groups.get("ok") ?? [], MARKS.ok.color]];
   }
 
+  /** Returns the marks in a plot of this width, in the order of drawing: {mark, client, color, count, places}. A place is [x, y]. */
+  layers(width) {
+    const rank = (mark) => (MARKS[mark].isAlarm ? 0 : this.groups.get(mark).length);
+    return [...this.groups.keys()].sort((a, b) => rank(b) - rank(a)).flatMap((mark) =>
+      (mark === "ok" ? this.series : [["", this.groups.get(mark), MARKS[mark].color]]).map(([client, points, color]) => {
+        // A second mark on the same pixel would look the same.
+        const pixels = new Set(points.map(([began, latency]) => 1024 * Math.round(this.part(began) * width) + Math.round(this.y(latency))));
+        return { mark, client, color, count: countOf(points), places: [...pixels].map((pixel) => [pixel >> 10, pixel & 1023]) };
+      }));
+  }
+
   /** Draws all points, the rarer outcomes on top. Marks can cover each other, so each outcome also has a strip. */
   draw(canvas) {
     const scale = devicePixelRatio, width = canvas.clientWidth, style = getComputedStyle(canvas), pen = canvas.getContext("2d");
@@ -117,44 +130,40 @@ export class Latency {
     pen.fillStyle = style.getPropertyValue("--line");
     for (const [y] of this.ticks) pen.fillRect(0, Math.round(y), width, 0.6);
     pen.fillRect(0, this.height, width, 1);
-    const marks = [...this.groups.keys()], rank = (mark) => (MARKS[mark].isAlarm ? 0 : this.groups.get(mark).length);
-    for (const mark of [...marks].sort((a, b) => rank(b) - rank(a))) {
-      for (const [, points, variable] of mark === "ok" ? this.series : [["", this.groups.get(mark), MARKS[mark].color]]) {
-        const color = style.getPropertyValue(variable), image = stamp(MARKS[mark], color, scale), places = new Set(), columns = new Set();
-        for (const [began, latency] of points) {
-          const x = Math.round(this.part(began) * width);
-          columns.add(x);
-          places.add(1024 * x + Math.round(this.y(latency))); // a second mark on the same pixel would look the same
-        }
-        if (!this.hidden.has(mark)) for (const place of places) pen.drawImage(image, (place >> 10) - 8, (place & 1023) - 8, 16, 16);
-        pen.fillStyle = style.getPropertyValue(MARKS[mark].color);
-        for (const x of columns) pen.fillRect(x - 1, this.height + STRIP * marks.indexOf(mark) + 4, 2, STRIP - 4);
-      }
+    const marks = [...this.groups.keys()];
+    for (const { mark, color, places } of this.layers(width)) {
+      const image = stamp(MARKS[mark], style.getPropertyValue(color), scale);
+      if (!this.hidden.has(mark)) for (const [x, y] of places) pen.drawImage(image, x - 8, y - 8, 16, 16);
+      pen.fillStyle = style.getPropertyValue(MARKS[mark].color);
+      for (const x of new Set(places.map(([x]) => x))) pen.fillRect(x - 1, this.height + STRIP * marks.indexOf(mark) + 4, 2, STRIP - 4);
     }
-    if (!this.hidden.has("ok")) this.#writeLevels(pen, width, style);
-  }
-
-  /** Returns the levels of all series in a plot of this width: {left, right, y, text, color}. The text has the median. */
-  levels(width) {
-    return this.series.flatMap(([client, points, color]) => levelsOf(points, ([began]) => this.part(began) * width).map(({ left, right, median }) =>
-      ({ left, right, y: this.y(median), text: `${client && `${client}: `}${duration(median)}`, color: client ? color : "--ink" })));
-  }
-
-  /** Writes the text of each level above it, or below it if there is no room. */
-  #writeLevels(pen, width, style) {
-    const levels = this.levels(width), written = [];
     Object.assign(pen, { font: "600 14px system-ui, sans-serif", textAlign: "center", lineWidth: 4, lineJoin: "round", strokeStyle: style.getPropertyValue("--card") });
-    for (const { left, right, y: level, text, color } of levels) {
-      const isCovered = level < TEXT_PIXELS || levels.some((other) => other.left < right && other.right > left && other.y < level && other.y > level - TEXT_PIXELS);
-      const half = pen.measureText(text).width / 2, y = level + (isCovered ? 18 : -7);
-      const isFree = (x) => written.every((other) => Math.abs(other.y - y) > 14 || Math.abs(other.x - x) > other.half + half + 6);
-      const x = [(left + right) / 2, left + half, right - half].map((at) => Math.max(half, Math.min(width - half, at))).find(isFree);
-      if (x === undefined) continue;
-      written.push({ x, y, half });
+    for (const { x, y, text, color } of this.labels(width, (words) => pen.measureText(words).width)) {
       pen.fillStyle = style.getPropertyValue(color);
       pen.strokeText(text, x, y);
       pen.fillText(text, x, y);
     }
+  }
+
+  /** Returns the levels of all series in a plot of this width: {left, right, y, text, color}. The text has the median. */
+  levels(width) {
+    const about = this.groups.get("ok")?.some((point) => weightOf(point) > 1) ? "≈ " : "";
+    return this.series.flatMap(([client, points, color]) => levelsOf(points, ([began]) => this.part(began) * width).map(({ left, right, median }) =>
+      ({ left, right, y: this.y(median), text: `${client && `${client}: `}${about}${duration(median)}`, color: client ? color : "--ink" })));
+  }
+
+  /** Places the text of each level near it, where it covers no mark and no other text: {x, y, text, color}. A text without such a place is left out. */
+  labels(width, widthOf) {
+    const places = this.layers(width).filter(({ mark }) => !this.hidden.has(mark)).flatMap((layer) => layer.places), written = [];
+    for (const { left, right, y: level, text, color } of this.hidden.has("ok") ? [] : this.levels(width)) {
+      const half = widthOf(text) / 2, columns = [(left + right) / 2, left + half, right - half].map((x) => Math.max(half, Math.min(width - half, x)));
+      const isFree = ({ x, y }) => y >= 12 && y <= this.height - 2
+        && written.every((other) => Math.abs(other.y - y) > 14 || Math.abs(other.x - x) > other.half + half + 6)
+        && places.every(([markX, markY]) => Math.abs(markX - x) > half + 3 || markY < y - 14 || markY > y + 4);
+      const place = LABEL_SHIFTS.flatMap((shift) => columns.map((x) => ({ x, y: level + shift }))).find(isFree);
+      if (place) written.push({ ...place, half, text, color });
+    }
+    return written;
   }
 
   /** Returns the shown point that is nearest to a place on the canvas, if one is near. */

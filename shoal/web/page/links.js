@@ -6,7 +6,7 @@ import { amountsIn, bitRate } from "./series.js";
 import { figure } from "./swarm.js";
 
 const MAPPED_MAX = 8, LINKS_MAX = 45; // more sites have no map, and the table has only the troubled and the busiest links
-const WIDTH = 420, RADIUS_X = 166, NAME_MAX = 11, LETTER = 9;
+const WIDTH = 420, RADIUS_X = 166, NAME_MAX = 11, LETTER = 9, NOTE_LETTER = 7.8;
 const CURRENT_S = 6; // an older sample is no longer the current load
 
 /** Renders the names of the sites, each above the `columns` of its hosts. */
@@ -64,8 +64,9 @@ function map(page, sites, links) {
   const box = (site) => {
     const { x, y } = places.get(site.name), name = site.name.length > NAME_MAX ? `${site.name.slice(0, NAME_MAX - 1)}…` : site.name;
     const width = Math.max(44, LETTER * name.length + 6), isAbove = y < height / 2 || sites.length === 2;
+    const half = (NOTE_LETTER * residentsOf(site).length) / 2, noteX = Math.max(half, Math.min(WIDTH - half, x));
     return svg`<g class=${site.isCutOff ? "cut" : ""}><title>${site.name}</title><rect x=${x - width / 2} y=${y - 13} width=${width} height="26" rx="8"></rect>
-      <text class="title" x=${x} y=${y + 5}>${name}</text><text class="note" x=${x} y=${isAbove ? y - 19 : y + 29}>${residentsOf(site)}</text></g>`;
+      <text class="title" x=${x} y=${y + 5}>${name}</text><text class="note" x=${noteX} y=${isAbove ? y - 19 : y + 29}>${residentsOf(site)}</text></g>`;
   };
   return html`<svg class="map" width=${WIDTH} height=${height} aria-hidden="true">${links.map(line)}${links.map(label)}${sites.map(box)}</svg>`;
 }

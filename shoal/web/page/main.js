@@ -1,9 +1,11 @@
 // The player: loads the journal from the server or from the HTML file, and renders it at one point in time.
 import { html, nothing, render } from "./vendor/lit-html.js";
+import { drawLatencies } from "./charts.js";
 import { connections, stepper, stepsSoFar } from "./connections.js";
 import { details, lists } from "./details.js";
 import { diagram } from "./diagram.js";
 import { asTable, calls, drawing, isWide, rowsOf } from "./drawing.js";
+import { eventsOf } from "./events.js";
 import { showExperiments } from "./experiments.js";
 import { Journal } from "./journal.js";
 import { LOOKS, SIGNS, prose } from "./parts.js";
@@ -11,7 +13,7 @@ import { Plots } from "./plots.js";
 import { forks, report } from "./run.js";
 import { FLIGHT_S, Sparks } from "./sparks.js";
 import { WORDS, counted, headline, swarmAt } from "./swarm.js";
-import { SystemView, drawLatencies } from "./system.js";
+import { SystemView } from "./system.js";
 import { connectTerminal, socketTo } from "./terminal.js";
 import { timeline } from "./timeline.js";
 
@@ -20,6 +22,7 @@ const LATE_S = 0.7; // live packets are drawn with this delay, so that all nodes
 const FIRST_S = 0.3; // a run opens at this time, by which every host has been polled once
 const NOTICE_MS = 8000;
 const LANES_MAX = 500;
+const NEEDS_TOKEN = "Each tab needs the whole address that Shoal has printed, with its token. `shoal web` prints a new one.";
 
 class Page {
   about = null;
@@ -34,6 +37,7 @@ class Page {
   lanes = []; // network names in order of first appearance, so that lanes keep their positions
   rows = new Map(); // the most lines that each host's containers have needed, so that the cards never shrink
   notice = "";
+  unanswered = []; // the commands that the server still runs, the oldest first
   isWhole = false; // whether the message diagram has all its lines, or its excerpt
   timesCalls = false; // whether the user has asked for the durations of calls
   sparks = new Sparks();
@@ -62,7 +66,10 @@ class Page {
   // -- the journal
 
   take(message) {
-    if ("reply" in message) return this.notify(message.reply);
+    if ("reply" in message) {
+      this.unanswered.shift();
+      return this.notify(message.reply);
+    }
     const isFirst = !this.about;
     if (message.about) Object.assign(this, { about: message.about, journal: new Journal() });
     this.journal.take(message);
@@ -71,7 +78,7 @@ class Page {
       const { steps, failures } = this.about.run.result, origin = this.about.origin;
       const events = [...steps.map((step) => [step.began, step.what]), ...failures.map((failure) => [failure.at, failure.kind === "undecided" ? failure.text : `FAILED: ${failure.text}`])];
       this.journal.take({ ...message, records: events.map(([at, text]) => [origin + at, "event", "", text]) });
-      const { system } = this.about.run, fault = system?.faults[0], opensAt = fault ? (fault.from + fault.until) / 2 : failures[0]?.at ?? FIRST_S;
+      const { system, faults } = this.about.run, fault = system && faults[0], opensAt = fault ? (fault.from + fault.until) / 2 : failures[0]?.at ?? FIRST_S;
       Object.assign(this, { mode: "paused", report: report(this), system: system && new SystemView(this), moment: isFirst ? origin + opensAt : this.moment });
     }
     this.isStale = true;
@@ -86,14 +93,15 @@ class Page {
     this.socket = socketTo("journal");
     this.socket.onopen = document.onvisibilitychange = () => this.send();
     this.socket.onmessage = ({ data }) => this.take(JSON.parse(new TextDecoder().decode(data)));
-    this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("Open the whole address that Shoal has printed, with its token."));
+    this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append(NEEDS_TOKEN));
   }
 
   /** Sends the server the page's visibility and what it watches, and an optional command. */
   send(command = "") {
-    if (this.socket?.readyState !== WebSocket.OPEN) return;
+    if (this.socket?.readyState !== WebSocket.OPEN || this.unanswered.includes(command)) return;
     this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, times_calls: this.timesCalls, command }));
     if (!command) return;
+    this.unanswered.push(command);
     clearTimeout(this.noticeTimer);
     this.change({ notice: "One moment ..." });
   }
@@ -121,7 +129,7 @@ class Page {
 
   /** Shows the plots of a link, a port or a pair. */
   plot(subject) {
-    this.plots.chosen = subject;
+    this.plots.choose(subject);
     this.change({});
     document.querySelector(".plots")?.scrollIntoView({ block: "nearest" });
   }
@@ -169,7 +177,8 @@ class Page {
   }
 
   toEvent(way) {
-    const event = way > 0 ? this.journal.between("event", this.moment, Infinity)[0] : this.journal.between("event", -Infinity, this.moment - 1e-5).at(-1);
+    const events = eventsOf(this.journal).filter(({ at }) => at >= this.begin);
+    const event = way > 0 ? events.find(({ at }) => at > this.moment) : events.findLast(({ at }) => at <= this.moment - 1e-5);
     this.goTo(event?.at ?? way * Infinity);
   }
 

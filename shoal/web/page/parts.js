@@ -25,10 +25,15 @@ export function command(page, text) {
   return html`<span class="command"><code>${text}</code> <button class="quiet" aria-label="Copy ${text}" @click=${copy}>Copy</button></span>`;
 }
 
+/** Returns a listener that sends a command. The second click of a double click would repeat it, or hit the button that has moved up. */
+export function sending(page, words) {
+  return (event) => event.detail > 1 || page.send(words);
+}
+
 /** Renders a button, and the `shoal` command that it runs. */
 export function action(page, label, words) {
   if (!page.canAct) return nothing;
-  return html`<div class="action"><button @click=${() => page.send(words)}>${label}</button>${command(page, page.shoal(words))}</div>`;
+  return html`<div class="action"><button @click=${sending(page, words)}>${label}</button>${command(page, page.shoal(words))}</div>`;
 }
 
 export function choice(label, options, chosen, choose) {

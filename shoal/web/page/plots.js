@@ -1,82 +1,48 @@
-// Plots the throughput, the drops and the durations of calls of one link, port or pair, over the bands of the faults.
-import { html, nothing, svg } from "./vendor/lit-html.js";
-import { TimeAxis, showTip } from "./axis.js";
-import { Latency, MARKS, duration, medianOf } from "./latency.js";
+// Plots the throughput, the drops and the calls of one link, port or pair, over the bands of the faults.
+import { html, nothing } from "./vendor/lit-html.js";
+import { TimeAxis } from "./axis.js";
+import { curveRows, heading, icon, latencyRows, noteRows, saveDots, sheetTable } from "./charts.js";
+import { callCurves, loadCurves } from "./curves.js";
+import { sampleNotes } from "./dots.js";
+import { faultBars } from "./events.js";
+import { countOf, secondsOf } from "./figures.js";
+import { Latency, MARKS } from "./latency.js";
 import { choice, packed } from "./parts.js";
-import { bitRate, callsOf, periodOf, periodsOf, stepsOf, subjectsOf, totalsIn } from "./series.js";
+import { periodsOf, withFigures } from "./periods.js";
+import { callsOf, stepsOf, subjectsOf } from "./series.js";
+import { periodSheet } from "./sheets.js";
+import { subjectKey } from "./sites.js";
 import { figure, groupedBy } from "./swarm.js";
-import { icon, latencyRows, stepRow } from "./system.js";
-import { faultBars } from "./timeline.js";
+import { stepRow } from "./system.js";
+import { dotsOf, trafficCurves, trafficTable, viewOf } from "./traffic.js";
 
-const THROUGHPUT_HEIGHT = 120, DROPS_HEIGHT = 60, CALLS_HEIGHT = 130, TOP = 9, WIDTH = 1000;
-const FAULT_ROWS_MAX = 3, PERIODS_MAX = 9, SHORTEST_AXIS_S = 30, SHORTEST_PERIOD_S = 0.5;
-const NO_REPLY_S = 1; // a call without an end counts to a fault that begins within this time
-const OUTSIDE = "a client outside"; // as ../durations.py names it
+const CALLS_HEIGHT = 130, FAULT_ROWS_MAX = 3, SHORTEST_AXIS_S = 30;
+const REPORTED_S = 1.3; // ../durations.py has recorded a call so long after its end
 const WINDOWS = [[60, "the last minute"], [180, "the last 3 minutes"], [Infinity, "all that is kept"]];
+const POLLED_RARELY = "The guest kernel is polled rarely, so throughput and drops are means over up to 30 seconds, also across the edges of faults.";
 
-/** Returns a round number that is not below a value. Its half is round too. */
-function roundUp(value) {
-  const power = 10 ** Math.floor(Math.log10(value));
-  return power * [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10].find((factor) => factor * power >= value * 0.999);
+/** Returns the subjects between which an entry of a run's traffic goes. */
+const pairsOf = (traffic) => traffic?.pairs.map(([one, other]) => subjectKey("pair", one, other)) ?? [];
+
+function faultRows(axis) {
+  return packed(axis.faults, FAULT_ROWS_MAX).map((bars, n) =>
+    html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look ?? "fault", bar.number, bar.text))}</div>`);
 }
 
-/** Renders a scale and an area with one line of steps for each function of `values`. A line has gaps where no step is. */
-function stepRows({ axis, steps, clock }, { name, height, least, values, format, looks, describe }) {
-  const most = Math.max(0, ...steps.flatMap((step) => values.map((value) => value(step)))), top = roundUp(Math.max(least, most));
-  const x = (at) => (WIDTH * axis.part(at)).toFixed(1), y = (value) => (height - 2 - ((height - 2 - TOP) * value) / top).toFixed(1);
-  const follows = (n) => n > 0 && steps[n].from - steps[n - 1].until < 1e-4;
-  const path = (value) => steps.map((step, n) => `${follows(n) ? "V" : `M${x(step.from)} `}${y(value(step))}H${x(step.until)}`).join("");
-  const ticks = height > DROPS_HEIGHT ? [0, top / 2, top] : [0, top];
-  const point = (event) => {
-    const at = axis.timeAt(event.offsetX / event.target.clientWidth), step = steps.find((candidate) => candidate.from <= at && at < candidate.until);
-    showTip(event, `${clock(step?.from ?? at)}: ${step ? describe(step) : "not measured"}`);
-  };
-  return html`<div class="scale soft" aria-hidden="true">${steps.length ? ticks.map((tick) => html`<span style="top: ${y(tick)}px">${format(tick)}</span>`) : nothing}</div>
-    <div class="area">${axis.bands()}<svg class="lines" viewBox="0 0 ${WIDTH} ${height}" preserveAspectRatio="none" style="height: ${height}px" role="img"
-      aria-label="${name} over time: ${steps.length ? `at most ${format(most)}` : "not measured"}" @pointermove=${point} @pointerdown=${point} @pointerleave=${(event) => showTip(event, "")}>
-      <path class="grid" d=${ticks.map((tick) => `M0 ${y(tick)}H${WIDTH}`).join("")}></path>
-      ${values.map((value, n) => svg`<path class=${looks[n]} d=${path(value)}></path>`)}</svg><p class="tip" hidden></p></div>`;
-}
-
-function heading(title, ...more) {
-  return html`<span></span><div class="controls"><h3>${title}</h3>${more}</div>`;
-}
-
-function loadRows(view, { ways }) {
-  const perSecond = (step) => step.drops / (step.until - step.from), packets = (rate) => `${figure(Number(rate.toPrecision(3)))} /s`;
-  return html`${heading("Throughput", ways.map((way, n) => html`<span class="key way-${n}">${way}</span>`))}
-    ${stepRows(view, {
-      name: "Throughput", height: THROUGHPUT_HEIGHT, least: 1000, values: ways.map((_, n) => (step) => step.rates[n]), format: bitRate, looks: ["way-0", "way-1"],
-      describe: (step) => ways.map((way, n) => `${way} ${bitRate(step.rates[n])}`).join(", "),
-    })}
-    ${heading("Dropped packets")}
-    ${stepRows(view, { name: "Dropped packets", height: DROPS_HEIGHT, least: 1, values: [perSecond], format: packets, looks: ["drops"], describe: (step) => `${packets(perSecond(step))} dropped` })}`;
-}
-
-const countOf = (points) => Math.round(points.reduce((sum, point) => sum + (point[6] ?? 1), 0));
-
-/** Renders the figures of each period between the beginnings and ends of faults. */
-function periodTable({ axis, steps, clock, end }, subject, points, isTimed) {
-  const periods = periodsOf(axis.begin, end, axis.faults, SHORTEST_PERIOD_S).slice(-PERIODS_MAX), ways = subject?.ways ?? [];
-  const heads = ["Period", "Faults", ...ways, ...(subject ? ["Drops"] : []), ...(points.length ? ["Calls", points.some((point) => point[2] === "unknown") ? "Failed or unknown" : "Failed", "Median"] : [])];
-  const byPeriod = groupedBy(points, ([began, latency, mark]) => periodOf(periods, began, mark === "ok" ? began : began + (latency ?? NO_REPLY_S)));
-  const row = (period) => {
-    const totals = totalsIn(steps, period, periods), some = byPeriod.get(period) ?? [];
-    const good = some.filter((point) => point[2] === "ok"), failed = countOf(some.filter((point) => ["failed", "unknown"].includes(point[2])));
-    const load = totals ? [...ways.map((_, n) => bitRate(totals.rates[n])), figure(Math.round(totals.drops))] : [...ways, ""].map(() => "–");
-    const calls = some.length || isTimed(period) ? [figure(countOf(some)), figure(failed), good.length ? duration(medianOf(good)) : "–"] : ["–", "–", "–"];
-    return html`<tr class=${period.faults.length ? "faulty" : ""}><th scope="row">${clock(period.from)} to ${clock(period.until)}</th>
-      <td class="words">${period.faults.length ? period.faults.map((fault) => html`<div><b>${fault.number}</b> ${fault.text}</div>`) : "none"}</td>
-      ${[...(subject ? load : []), ...(points.length ? calls : [])].map((cell) => html`<td>${cell}</td>`)}</tr>`;
-  };
-  return html`<div class="figures periods" tabindex="0"><table aria-label="Periods"><thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>${periods.map(row)}</tbody></table></div>`;
+/** Renders the dots of some calls below a heading, which gets their counts. */
+function durationRows(view, points, controls, above) {
+  if (!points.length) return html`${heading("Duration of calls", controls)}${above}`;
+  const latency = new Latency(points, view.axis.part, CALLS_HEIGHT);
+  const counts = [...latency.groups].map(([mark, some]) => html`<span class="count">${icon(mark)} ${figure(countOf(some))} ${MARKS[mark].words}</span>`);
+  return html`${heading("Duration of calls", controls, counts, saveDots(view, points, latency))}${above}
+    ${latencyRows(latency, view.axis, `${figure(countOf(points))} durations over time, on a log scale`)}`;
 }
 
 export class Plots {
   chosen = ""; // the key of the subject that the user has chosen
   subject = ""; // that of the one that is shown
   window = 180;
-  operations = 0; // which of a run's own plots gives the durations
+  entry = 0; // which entry of a run's traffic is shown
   #key = null;
   #content = nothing;
   #axis = null;
@@ -85,7 +51,7 @@ export class Plots {
   view(page, swarm) {
     const { journal, about } = page, origin = about.origin ?? 0, samples = journal.between("load", -Infinity, Infinity);
     const window = about.run || page.moment < journal.now - this.window ? Infinity : this.window;
-    const key = [this.chosen, window, this.window, this.operations, page.timesCalls, Math.floor(journal.now), samples.at(-1)?.at, journal.at("timing", journal.now).size, swarm.links.length].join();
+    const key = [this.chosen, window, this.window, this.entry, page.timesCalls, Math.floor(journal.now), samples.at(-1)?.at, journal.at("timing", journal.now).size, swarm.links.length].join();
     if (key !== this.#key || about !== this.about) {
       Object.assign(this, { about, origin });
       this.#key = key;
@@ -95,31 +61,63 @@ export class Plots {
     return html`<section class="box plots ${page.mode === "live" ? "" : "past"}" aria-label="Plots" style="--moment: ${100 * this.#axis.part(page.moment - origin)}%">${this.#content}</section>`;
   }
 
+  /** Chooses a subject, and the entry of a run's traffic that goes between its ends. */
+  choose(subject) {
+    const entry = this.#entries.findIndex((traffic) => pairsOf(traffic).includes(subject));
+    this.chosen = subject;
+    if (entry >= 0 && !pairsOf(this.#entries[this.entry]).includes(subject)) this.entry = entry;
+  }
+
+  /** The entries of a run's traffic, unless system.js shows them. */
+  get #entries() {
+    return this.about.run?.system ? [] : this.about.run?.traffic ?? [];
+  }
+
   #build(page, swarm, samples, window) {
-    const { journal, about } = page, { origin } = this, subjects = samples.length ? subjectsOf(samples, swarm) : [];
-    const ofRun = (about.run?.system?.plots ?? about.run?.plots ?? []).filter((plot) => !plot.is_minor);
-    if (about.run && !subjects.length) return nothing;
+    const { journal, about } = page, { origin } = this, subjects = samples.length ? subjectsOf(samples, swarm) : [], traffic = this.#entries[this.entry];
+    if (about.run && !subjects.length && !traffic) return nothing;
     // The first subject with traffic stays, so that the plots do not change under the reader's eyes.
     const busiest = subjects.reduce((most, other) => (other.bytes > most.bytes ? other : most), subjects[0]);
-    const subject = subjects.find(({ key }) => key === this.chosen) ?? subjects.find(({ key, bytes }) => key === this.subject && bytes) ?? busiest;
+    const subject = subjects.find(({ key }) => key === this.chosen) ?? subjects.find(({ key }) => pairsOf(traffic).includes(key))
+      ?? subjects.find(({ key, bytes }) => key === this.subject && bytes) ?? busiest;
     this.subject = subject?.key ?? "";
-    const end = journal.now - origin, begin = Math.max(page.begin - origin, end - window);
-    const shifted = (bar) => ({ ...bar, from: bar.from - origin, until: bar.until - origin });
-    const faults = faultBars(journal).filter((bar) => bar.look !== "unseen").map((bar, n) => ({ ...shifted(bar), number: n + 1 })).filter((bar) => bar.until > begin);
-    const clock = (at) => (about.origin === null ? page.clock(at) : `${at.toFixed(1).replace("-0.0", "0.0")} s`);
-    const axis = (this.#axis = new TimeAxis(begin, Math.max(end, begin + (about.run ? 0.001 : SHORTEST_AXIS_S)), faults, about.origin === null ? clock : null));
-    const view = { axis, clock, end, steps: subject ? stepsOf(samples, subject, origin).filter((step) => step.until > begin) : [] };
-    const calls = about.run ? ofRun[this.operations]?.points ?? [] : subject ? callsOf(journal.between("calls", -Infinity, Infinity).map((entry) => entry.value), subject, origin) : [];
-    const points = calls.filter(([began]) => began >= begin), timed = journal.spans("timing").filter((span) => !span.value.error).map(shifted);
-    const isTimed = (period) => about.run || timed.some((span) => span.from < period.until && span.until > period.from);
+    const end = journal.now - origin, begin = Math.max(page.begin - origin, end - window), bars = faultBars(journal).map((bar) => this.#shifted(bar));
+    const faults = (about.run?.faults ?? bars.filter((bar) => bar.look !== "unseen").map((bar, n) => ({ ...bar, number: n + 1 }))).filter((fault) => fault.until >= begin);
+    const axis = (this.#axis = new TimeAxis(begin, Math.max(end, begin + (about.run ? 0.001 : SHORTEST_AXIS_S)), faults, about.origin === null ? (at) => page.clock(at) : null));
     return html`<div class="controls"><h2 id="plots" tabindex="-1">Plots</h2>${subject ? this.#subjectChoice(page, subjects) : nothing}
         ${about.run || !subject ? nothing : choice("over", WINDOWS, this.window, (seconds) => this.#set(page, { window: seconds }))}</div>
-      ${subject ? html`<div class="chart">
-          ${faults.length ? packed(faults, FAULT_ROWS_MAX).map((bars, n) => html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look, bar.number, bar.text))}</div>`) : stepRow(axis, about.run?.result.steps ?? [])}
-          ${loadRows(view, subject)} ${about.run && !ofRun.length ? nothing : this.#callRows(page, view, points, ofRun)} ${axis.ticks()}</div>
-        ${periodTable(view, subject, points, isTimed)}
-        ${about.run?.result.world === "guest kernel" ? html`<p class="soft">The guest kernel is polled rarely, so throughput and drops are means over up to 30 seconds, also across the edges of faults.</p>` : nothing}`
-      : html`<p class="soft">When containers talk to each other, or a port is published, their throughput and drops are plotted here.</p>`}`;
+      ${subject ? this.#ofSubject(page, subject, samples, end, bars.filter((bar) => bar.look === "unseen"))
+        : about.run ? nothing : html`<p class="soft">When containers talk to each other, or a port is published, their throughput and drops are plotted here.</p>`}
+      ${traffic ? this.#ofTraffic(page, traffic) : nothing}`;
+  }
+
+  #shifted(span) {
+    return { ...span, from: span.from - this.origin, until: span.until - this.origin };
+  }
+
+  #faultRows() {
+    return this.#axis.faults.length ? faultRows(this.#axis) : stepRow(this.#axis, this.about.run?.result.steps ?? []);
+  }
+
+  /** Renders the plots and the table of a link, a port or a pair. A run's requests are measured elsewhere, so they are no part of it. */
+  #ofSubject(page, subject, samples, end, unseen) {
+    const { journal, about } = page, axis = this.#axis, view = viewOf(about, axis, subject.title, about.run?.result.world === "guest kernel" ? [POLLED_RARELY] : []);
+    const steps = stepsOf(samples, subject, this.origin).filter((step) => step.until > axis.begin);
+    const points = callsOf(journal.between("calls", -Infinity, Infinity), subject, this.origin).filter(([began]) => began >= axis.begin);
+    const measured = journal.spans("timing").filter((span) => !span.value.error).map((span) => this.#shifted(span))
+      .map(({ from, until }) => ({ from: Math.max(from, axis.begin), until: until - REPORTED_S }));
+    const periods = withFigures(periodsOf(axis.begin, end, axis.faults), steps, points, measured);
+    return html`<div class="chart">${this.#faultRows()} ${loadCurves(view, steps, subject.ways).map(curveRows)}
+        ${about.run ? nothing : this.#callRows(page, view, points, measured)} ${axis.ticks()}</div>
+      ${sheetTable(periodSheet(view, subject, periods, unseen), "Periods")} ${view.notes.map((note) => html`<p class="soft">${note}</p>`)}`;
+  }
+
+  #ofTraffic(page, traffic) {
+    const { about } = page, axis = this.#axis, { points, notes } = dotsOf(about.run.plots.find((plot) => plot.traffic === traffic.traffic));
+    const choose = (entry) => this.#set(page, { entry, chosen: pairsOf(this.#entries[entry])[0] ?? this.chosen });
+    return html`<div class="controls requests"><h2>Requests</h2>${choice("of the run's", this.#entries.map(({ name }, n) => [n, name]), this.entry, choose)}</div>
+      <div class="chart">${this.#faultRows()} ${durationRows(viewOf(about, axis, traffic.name, notes), points, nothing, noteRows(notes))} ${trafficCurves(about, axis, traffic)} ${axis.ticks()}</div>
+      ${trafficTable(about, axis, traffic)}`;
   }
 
   #set(page, changes) {
@@ -129,25 +127,23 @@ export class Plots {
 
   #subjectChoice(page, subjects) {
     const option = ({ key, title }) => html`<option .value=${key} .selected=${key === this.subject}>${title}</option>`;
-    return html`<select aria-label="Link, port or pair" @change=${({ target }) => this.#set(page, { chosen: target.value })}>
+    const choose = ({ target }) => {
+      this.choose(target.value);
+      page.change({});
+    };
+    return html`<select aria-label="Link, port or pair" @change=${choose}>
       ${[...groupedBy(subjects, (subject) => subject.group)].map(([group, some]) => html`<optgroup label=${group}>${some.map(option)}</optgroup>`)}</select>`;
   }
 
-  #callRows(page, { axis, clock }, points, ofRun) {
-    const { about, journal } = page, latency = points.length ? new Latency(points, axis.part, CALLS_HEIGHT) : null;
-    const counts = [...(latency?.groups ?? [])].map(([mark, some]) => html`<span class="count">${icon(mark)} ${figure(countOf(some))} ${MARKS[mark].words}</span>`);
-    const plot = latency ? latencyRows(latency, axis, `${figure(countOf(points))} durations over time, on a log scale`, clock) : nothing;
-    if (about.run) {
-      const which = choice("of the run's", ofRun.map(({ title }, n) => [n, title]), this.operations, (n) => this.#set(page, { operations: n }));
-      return html`${heading("Duration of calls", which, counts)}${plot}`;
-    }
-    const timing = journal.at("timing", journal.now).get("all"), canTime = about.origin === null && !about.is_remote;
+  #callRows(page, ofSubject, points, measured) {
+    const { about, journal } = page, timing = journal.at("timing", journal.now).get("all"), canTime = about.origin === null && !about.is_remote;
+    const view = { ...ofSubject, notes: sampleNotes(points, "The percentiles are those of that sample.") };
     const toggle = html`<button aria-pressed=${page.timesCalls} @click=${() => page.timeCalls(!page.timesCalls)}>${page.timesCalls ? "Stop measuring" : "Measure calls"}</button>`;
     const [look, note] = !canTime ? ["soft", "Calls are measured in a live cluster on this machine, and in the report of a run."]
       : timing?.error ? ["bad", timing.error]
-      : timing ? ["cost", `All packets leave the kernel's fast path while calls are measured: large transfers are slower.${latency ? "" : " No call has been seen here yet."}`]
+      : timing ? ["cost", `All packets leave the kernel's fast path while calls are measured: large transfers are slower.${points.length ? "" : " No call has been seen here yet."}`]
       : ["soft", "Measuring calls takes all packets off the kernel's fast path, so large transfers get slower. The plots above do not."];
-    const outside = points.some((point) => point[3] === OUTSIDE) ? html`<span></span><p class="soft">Calls from your machine are timed at the server, so they lack the way there and back.</p>` : nothing;
-    return html`${heading("Duration of calls", canTime ? toggle : nothing, counts)}<span></span><p class=${look}>${note}</p>${outside}${plot}`;
+    return html`${durationRows(view, points, canTime ? toggle : nothing, html`<span></span><p class=${look}>${note}</p>${noteRows(view.notes)}`)}
+      ${points.length ? callCurves(view, secondsOf(points, measured)).map(curveRows) : nothing}`;
   }
 }

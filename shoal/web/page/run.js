@@ -1,7 +1,8 @@
 // The views specific to a recorded run: its verdict, its failures with their context, its steps and forks.
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
-import { command, folded, logLine, prose, table } from "./parts.js";
+import { command, folded, logLine, prose, sending, table } from "./parts.js";
+import { counted } from "./swarm.js";
 
 const STORY_BEFORE = 15, FORKS_SHOWN = 4, LINES_OPEN_MAX = 20, STEPS_OPEN_MAX = 12;
 const STATE_STYLES = { violated: "bad", unchecked: "warning", waived: "warning", held: "" };
@@ -49,10 +50,13 @@ export function report(page) {
 export function forks(page) {
   const { origin, run, can_act: canAct } = page.about, at = Math.max(0, page.moment - origin).toFixed(2);
   if (!run.forks.length && !page.about.is_fork) return nothing;
-  const open = run.forks.filter((choice) => at < choice.until).slice(0, FORKS_SHOWN);
-  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${() => page.send(`${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
+  const open = run.forks.filter((choice) => at < choice.until), more = open.slice(FORKS_SHOWN);
+  const list = (some) => html`<ul>${repeat(some, (choice) => choice.step, fork)}</ul>`;
+  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${sending(page, `${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
     ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
   return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
-    ${open.length ? html`<ul>${repeat(open, (choice) => choice.step, fork)}</ul>` : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
-    ${page.about.is_fork && canAct ? html`<button @click=${() => page.send("original")}>Back to the original run</button>` : nothing}</section>`;
+    ${open.length ? list(open.slice(0, FORKS_SHOWN)) : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}
+    ${more.length ? html`<details .open=${Boolean(page.hasAllForks)} @toggle=${({ target }) => page.change({ hasAllForks: target.open })}>
+      <summary>${counted(more.length, "more fault")}</summary>${page.hasAllForks ? list(more) : nothing}</details>` : nothing}
+    ${page.about.is_fork && canAct ? html`<button @click=${sending(page, "original")}>Back to the original run</button>` : nothing}</section>`;
 }

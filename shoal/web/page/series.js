@@ -2,12 +2,16 @@
 import { subjectKey } from "./sites.js";
 
 const UNITS = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];
-const NOTICED_S = 0.3; // a poll shows a fault up to so much later than its first drops
-const BEFORE_FAULT_S = 10;
+const THREE_DIGITS = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, useGrouping: false }).format;
+
+/** Returns a function that formats rates in one unit, which suits the greatest of these. */
+export function bitRateIn(rates) {
+  const most = rates.reduce((a, b) => Math.max(a, b), 0), power = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log10(Number(most.toPrecision(3))) / 3)));
+  return (rate) => `${power ? THREE_DIGITS(rate / 1000 ** power) : Math.round(rate)} ${UNITS[power]}`;
+}
 
 export function bitRate(rate) {
-  const rounded = Number(rate.toPrecision(3)), power = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log10(rounded) / 3)));
-  return `${power ? Number((rounded / 1000 ** power).toPrecision(3)) : Math.round(rounded)} ${UNITS[power]}`;
+  return bitRateIn([rate])(rate);
 }
 
 /** Returns [bytes from the key's first end to its second, bytes back, drops]; null if the sample does not know them. */
@@ -19,7 +23,7 @@ export function amountsIn(sample, key) {
   return amounts;
 }
 
-/** Returns all that can be plotted, the links first: {key, group, title, ways, isReversed, bytes}. */
+/** Returns all that can be plotted, the links first: {key, group, title, ways, wayColumns, isReversed, bytes}. */
 export function subjectsOf(samples, { links, hosts }) {
   const bytes = new Map(), owners = new Map();
   for (const { flows } of samples) for (const [key, there, back] of flows) bytes.set(key, (bytes.get(key) ?? 0) + there + back);
@@ -28,12 +32,14 @@ export function subjectsOf(samples, { links, hosts }) {
     owners.set(key, new Set([...(owners.get(key) ?? []), owner]));
   }
   const between = (key, group, one, other) =>
-    ({ key, group, title: `${one} ↔ ${other}`, ways: one === other ? [`within ${one}`] : [`${one} → ${other}`, `${other} → ${one}`], isReversed: one > other });
+    ({ key, group, title: `${one} ↔ ${other}`, ways: one === other ? [`within ${one}`] : [`${one} → ${other}`, `${other} → ${one}`],
+      wayColumns: one === other ? ["within"] : ["first_to_second", "second_to_first"], isReversed: one > other });
   const others = [...new Set([...owners.keys(), ...bytes.keys()])].sort(new Intl.Collator("en", { numeric: true }).compare).map((key) => [key, ...key.split(" ")]);
   return [
     ...links.map((link) => between(link.name, "Links", link.one, link.other)),
     ...others.filter(([, kind]) => kind === "port").map(([key, , , number]) =>
-      ({ key, group: "Published ports", title: `port ${number}${owners.has(key) ? ` of ${[...owners.get(key)].slice(0, 3).join(", ")}` : ""}`, ways: ["to the port", "from the port"] })),
+      ({ key, group: "Published ports", title: `port ${number}${owners.has(key) ? ` of ${[...owners.get(key)].slice(0, 3).join(", ")}` : ""}`, ways: ["to the port", "from the port"],
+        wayColumns: ["to_port", "from_port"] })),
     ...others.filter(([, kind, one]) => kind === "pair" && one).map(([key, , one, other]) => between(key, "Services and containers", one, other)),
   ].map((subject) => ({ ...subject, bytes: bytes.get(subject.key) ?? 0 }));
 }
@@ -46,33 +52,9 @@ export function stepsOf(samples, subject, origin) {
   });
 }
 
-/** Returns the calls of a subject as the points of latency.js. A seventh field says for how many calls a point stands. */
-export function callsOf(groups, subject, origin) {
-  return groups.filter((group) => group.subjects.includes(subject.key))
-    .flatMap(({ count, points }) => points.map(([began, ...rest]) => [began - origin, ...rest, count / points.length]));
-}
-
-/** Splits a span of time wherever a fault begins or ends: {from, until, faults}. Slivers are left out.
- * The end of a long calm is a period of its own, because the load of minutes ago is no measure for the fault that follows. */
-export function periodsOf(begin, end, faults, shortest) {
-  const edges = [begin, ...faults.flatMap((fault) => [fault.from, fault.until]).filter((at) => at > begin && at < end).sort((a, b) => a - b), end];
-  return edges.slice(1).map((until, n) => ({ from: edges[n], until })).filter(({ from, until }) => until - from >= shortest)
-    .map(({ from, until }) => ({ from, until, faults: faults.filter((fault) => fault.from <= from && fault.until >= until) }))
-    .flatMap((period) => {
-      const isLongCalm = !period.faults.length && period.until < end && period.until - period.from > 2 * BEFORE_FAULT_S, edge = period.until - BEFORE_FAULT_S;
-      return isLongCalm ? [{ ...period, until: edge }, { ...period, from: edge }] : [period];
-    });
-}
-
-/** Returns the period to which a span of time counts. Across an edge, that is the one with more faults: they are the likely cause. */
-export function periodOf(periods, from, until) {
-  return periods.reduce((best, period) => (period.until > from && period.from <= until && period.faults.length > (best?.faults.length ?? -1) ? period : best), null);
-}
-
-/** Returns the mean rates and the drops of one of the periods, or null if it was not measured. A sample across its edge would blur the rates. */
-export function totalsIn(steps, period, periods) {
-  const touching = steps.filter((step) => step.until > period.from && step.from < period.until), inside = touching.filter((step) => step.from >= period.from && step.until <= period.until);
-  const used = inside.length ? inside : touching, mean = (way) => used.reduce((sum, step) => sum + step.rates[way], 0) / used.length;
-  const drops = steps.filter((step) => periodOf(periods, step.from, step.until + NOTICED_S) === period).reduce((sum, step) => sum + step.drops, 0);
-  return used.length ? { rates: [mean(0), mean(1)], drops } : null;
+/** Returns the calls of a subject as the points of latency.js, from the journal's entries.
+ * A seventh field says for how many calls a point stands, and an eighth how long Shoal has waited for it. */
+export function callsOf(entries, subject, origin) {
+  return entries.filter(({ value }) => value.subjects.includes(subject.key))
+    .flatMap(({ at, value: { count, points } }) => points.map(([began, ...rest]) => [began - origin, ...rest, count / points.length, at - began]));
 }

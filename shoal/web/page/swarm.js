@@ -58,9 +58,14 @@ export function swarmAt(journal, moment) {
   const networks = networksOf(hosts, faults, journal.at("traffic", moment));
   const links = topology ? linksOf(topology, hosts, cuts, faults.filter((fault) => !namesContainers(fault))) : [], sites = topology ? sitesOf(topology, links, hosts) : [];
   const services = servicesOf(hosts.filter((host) => host.state === "alive"));
+  const unblamed = {
+    hosts: hosts.map((host) => ({ ...host, containers: host.containers.map((container) => ({ ...container })) })),
+    networks: networks.map((network) => ({ ...network, cutAt: new Map(network.cutAt) })),
+  };
   blameLinks(topology, sites, hosts, networks);
   return {
     hosts,
+    unblamed,
     faults,
     topology,
     sites,
@@ -169,11 +174,19 @@ function waysOf(hosts, cuts) {
   return { carries, cutAt, shownByGap: new Set([...cutAt.keys()].filter(isShown)) };
 }
 
+/** Returns the services. A task is cut off if its host and the host that reaches most others are cut apart. */
 function servicesOf(living) {
   const best = living.find((host) => host.role && host.has_store && !host.is_behind) ?? living[0];
-  const count = (hosts, name) => hosts.flatMap((host) => host.containers).filter((container) => container.service === name && container.status === "running").length;
-  return Object.entries(best?.services ?? {}).map(([name, wanted]) =>
-    ({ name, wanted, running: count(living, name), cutOff: count(living.filter((host) => host.isCutOff), name) }));
+  const middle = living.reduce((most, host) => (host.unreached.length < most.unreached.length ? host : most), best);
+  const isApart = (host) => host.isCutOff || host.unreached.includes(middle.name) || middle.unreached.includes(host.name);
+  const tasks = (hosts, name) => hosts.flatMap((host) => host.containers).filter((container) => container.service === name && container.status === "running");
+  return Object.entries(best?.services ?? {}).map(([name, wanted]) => ({
+    name,
+    wanted,
+    running: tasks(living, name).length,
+    cutOff: tasks(living.filter(isApart), name).length,
+    impaired: tasks(living.filter((host) => !isApart(host)), name).filter((task) => task.faults.some((fault) => !fault.cuts || isSelective(fault))).length,
+  }));
 }
 
 /** Returns a short description of one fault, given its per-host parts. It names whole sites as such. */

@@ -1,25 +1,12 @@
 // Draws the player's controls and the timeline: faults as bars, events as ticks, drops as a graph.
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
+import { eventsOf, faultBars } from "./events.js";
 import { action, choice, folded, packed, wholeBar } from "./parts.js";
-import { faultText, groupedBy, isLoss, topologyOf } from "./swarm.js";
+import { counted, isLoss } from "./swarm.js";
 
 const COLUMNS = 200, ROWS_MAX = 4, BARS_MAX = 200;
 const SPEEDS = [4, 1, 0.25, 0.1, 0.01].map((speed) => [speed, `${speed} ×`]);
-
-/** Returns the bars for faults, absent hosts and recording gaps, the earliest first. */
-export function faultBars(journal) {
-  const topology = topologyOf(journal);
-  const bars = [...groupedBy(journal.spans("fault"), (span) => span.value.id).values()].map((parts) => ({
-    from: Math.min(...parts.map((part) => part.from)),
-    until: Math.max(...parts.map((part) => part.until)),
-    text: faultText(parts.map((part) => part.value), topology),
-    look: "fault",
-  }));
-  for (const span of journal.spans("absent")) bars.push({ ...span, text: span.value, look: "no" });
-  for (const span of journal.spans("unseen")) bars.push({ ...span, text: "not recorded", look: "unseen" });
-  return bars.sort((a, b) => a.from - b.from).slice(-BARS_MAX);
-}
 
 export function timeline(page) {
   const { journal, moment, begin, about } = page, length = journal.now - begin || 1;
@@ -33,11 +20,11 @@ export function timeline(page) {
   const graph = (look, path) => html`<svg class=${look} viewBox="0 0 ${COLUMNS} 10" preserveAspectRatio="none" aria-hidden="true"><path d=${path}></path></svg>`;
   const lost = new Array(COLUMNS).fill(0);
   for (const { at, value } of journal.between("drops", begin, Infinity)) lost[column(at)] += isLoss(value) ? value.count : 0;
-  const most = Math.max(...lost), ticks = new Set(journal.between("event", begin, Infinity).map((event) => column(event.at)));
+  const most = Math.max(...lost), ticks = new Set(eventsOf(journal).filter((event) => event.at > begin).map((event) => column(event.at)));
   const answers = ([name, changes]) => [name, changes.map(([at, ok, text], n) =>
     ({ from: about.origin + at, until: about.origin + (changes[n + 1]?.[0] ?? Infinity), sign: ok ? "✓" : "✕", text, look: ok ? "yes" : "no" }))];
   const lanes = about.run?.system ? [] : Object.entries(about.run?.lanes ?? {}); // else system.js has them
-  const rows = [...packed(faultBars(journal), ROWS_MAX).map((bars, n) => [n ? "" : "Faults", bars]), ...lanes.map(answers)];
+  const faults = faultBars(journal), rows = [...packed(faults.slice(-BARS_MAX), ROWS_MAX).map((bars, n) => [n ? "" : "Faults", bars]), ...lanes.map(answers)];
   const asText = () => html`<ul class="listed">${rows.flatMap(([name, bars]) => bars.map((span) =>
     html`<li>${name || "Faults"}, ${page.clock(Math.max(begin, span.from))} to ${page.clock(Math.min(journal.now, span.until))}: ${span.text}</li>`))}</ul>`;
   return html`<section class="box" aria-label="Time">
@@ -59,6 +46,7 @@ export function timeline(page) {
       ${row("Drops", graph("lost", lost.map((count, x) => (count ? `M${x} 10v-${1 + (9 * count) / most}h1V10z` : "")).join("")))}
       ${page.span.some(Number.isFinite) ? row("Span", bar({ from: page.span[0], until: page.span[1], text: "selected", look: "unseen" })) : nothing}
     </div>
+    ${faults.length > BARS_MAX ? html`<p class="soft">This timeline leaves out the first ${counted(faults.length - BARS_MAX, "fault")}.</p>` : nothing}
     ${about.run ? repeat([about], (key) => key, () => folded("The bars as text", asText)) : nothing}
   </section>`;
 }

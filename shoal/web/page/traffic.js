@@ -1,18 +1,32 @@
-// Shows the error rate and the latency of each traffic, before, during and after each fault.
+// Shows the figures of a run's traffic, as ../../report/run_plots.py has computed them: a table, and curves over time.
 import { html, nothing } from "./vendor/lit-html.js";
-import { folded } from "./parts.js";
+import { curveRows, sheetTable } from "./charts.js";
+import { callCurves } from "./curves.js";
+import { sampleNotes } from "./dots.js";
+import { trafficSheet } from "./sheets.js";
+import { groupedBy } from "./swarm.js";
 
-const ROWS_OPEN_MAX = 10; // the whole run, and three faults
+const VIRTUAL = "These figures are from virtual time, which does not count computing.";
 
-function figures(heads, rows) {
-  const row = ([fault, phase, cells, hasErrors]) => html`<tr>${fault ? html`<th scope="rowgroup" rowspan="3">${fault}</th>` : phase === "in all" ? html`<td></td>` : nothing}
-    <th scope="row">${phase}</th>${cells.map((cell, column) => html`<td class=${hasErrors && heads[column] === "errors" ? "alarm" : ""}>${cell}</td>`)}</tr>`;
-  return html`<div class="figures" tabindex="0"><table><thead><tr>${["fault", "phase", ...heads].map((head) => html`<th scope="col">${head}</th>`)}</tr></thead>
-    <tbody>${rows.map(row)}</tbody></table></div>`;
+/** Returns the `view` of curves.js for figures of a run or a cluster. */
+export function viewOf({ timing }, axis, source, notes = []) {
+  return { axis, source, timing, notes: [...notes, ...(timing === "real" ? [] : [VIRTUAL])] };
 }
 
-/** Renders a table for each traffic, as ../../report/traffic_table.py lays it out. */
-export function trafficTables(all) {
-  return all.map(({ name, missed_rate: missedRate, heads, rows, is_cut: isCut }) => html`<h2>${name}</h2>${missedRate ? html`<p>${missedRate}</p>` : nothing}${figures(heads, rows.slice(0, ROWS_OPEN_MAX))}
-    ${rows.length > ROWS_OPEN_MAX ? folded(isCut ? "Some of the later faults: --json has all" : "The later faults", () => figures(heads, rows.slice(ROWS_OPEN_MAX))) : nothing}`);
+/** Returns the points of a run's plot, each with the number of requests for which it stands, and a note if they are thinned. */
+export function dotsOf({ points, counts }) {
+  const drawn = groupedBy(points, (point) => point[2]), weighted = points.map((point) => [...point, counts[point[2]] / drawn.get(point[2]).length]);
+  return { points: weighted, notes: sampleNotes(weighted, "The tables and the curves count all.") };
+}
+
+export function trafficTable(about, axis, traffic) {
+  const view = viewOf(about, axis, traffic.name, traffic.notes);
+  return html`${sheetTable(trafficSheet(view, traffic))}${view.notes.map((note) => html`<p class="soft">${note}</p>`)}`;
+}
+
+/** Renders the percentiles and the rate over time, as rows of a chart. */
+export function trafficCurves(about, axis, { name, notes, over_time: { width_s: width, rows } }) {
+  const note = `Each step has the figures of ${width} s.`;
+  const steps = rows.map(([from, requests, errors, rate_per_s, p50_s, p95_s, p99_s]) => ({ from, until: from + width, requests, errors, rate_per_s, p50_s, p95_s, p99_s }));
+  return steps.length ? callCurves(viewOf(about, axis, name, [note, ...notes]), steps).map(curveRows) : nothing;
 }

@@ -235,8 +235,7 @@ def test_a_large_run_makes_a_page_of_bounded_size() -> None:
     result = result_of(samples, world="simulated", lasted_s=50.0, steps=steps)
     text = shown(scenario, result)
     (plot,) = json.loads(text)["run"]["plots"]
-    assert (len(plot["points"]), sum(point[6] for point in plot["points"])) == (50_000, 150_000)
-    assert "50,000 dots stand for 150,000 requests" in plot["title"]
+    assert (len(plot["points"]), plot["counts"]) == (20_000, {"ok": 75_000, "failed": 75_000})
     assert len(text) - len(json.dumps(plot, separators=(",", ":"))) < 200_000
     assert "149600 more changes are not shown" in text
 

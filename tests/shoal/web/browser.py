@@ -113,9 +113,9 @@ def plot(page: Page, title: str) -> None:
     page.get_by_label("Link, port or pair").select_option(label=title)
 
 
-def period_rows(page: Page) -> list[dict[str, str]]:
-    """The table below the plots, by the heads of its columns."""
-    heads, *rows = page.get_by_role("table", name="Periods").evaluate(
+def period_rows(page: Page, name: str = "Periods") -> list[dict[str, str]]:
+    """A table below the plots, by the heads of its columns."""
+    heads, *rows = page.get_by_role("table", name=name).evaluate(
         "table => [...table.rows].map((row) => [...row.cells].map((cell) => cell.innerText))"
     )
     return [dict(zip(heads, row, strict=True)) for row in rows]

@@ -1,20 +1,20 @@
 """A few outliers do not flatten the plot of durations, and it tells clients apart."""
 
-import json
-import subprocess
+import random
 
 import pytest
 
-from shoal.web.document import FOLDER
+from tests.shoal.web.scripts import evaluate
 
 pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 PLOT = """
-import { readFileSync } from "node:fs";
-import { Latency } from "./latency.js";
-const plot = new Latency(JSON.parse(readFileSync(0)), (at) => at / 20, 190);
-const levels = plot.levels(1000).map((level) => level.text);
-console.log(JSON.stringify([levels, plot.ticks.map((tick) => tick[1])]));
+const plot = new Latency(given, (at) => at / 20, 190);
+return [plot.levels(1000).map((level) => level.text), plot.ticks.map((tick) => tick[1])];
+"""
+LABELS = """
+const plot = new Latency(given, (at) => at / 20, 130);
+return [plot.labels(600, () => 50), plot.layers(600).flatMap((layer) => layer.places)];
 """
 
 
@@ -25,9 +25,7 @@ def texts_of(node_js: str, levels: dict[str, tuple[float, float]]) -> list[list[
         for client, durations in levels.items()
         for half in range(40)
     ]
-    given = json.dumps([*points, (10, 30, "failed", "eu", "put", "")])
-    command = [node_js, "--input-type=module", "-e", PLOT]
-    return json.loads(subprocess.check_output(command, input=given, cwd=FOLDER, text=True))
+    return evaluate(node_js, "latency", PLOT, [*points, (10, 30, "failed", "eu", "put", "")])
 
 
 def test_each_client_has_its_levels_when_the_leader_moves(node_js: str) -> None:
@@ -42,10 +40,15 @@ def test_equal_clients_share_their_levels(node_js: str) -> None:
 
 @pytest.mark.parametrize(("fault_at", "edges"), [(15, [0, 15, 20]), (100, [0, 90, 100, 105])])
 def test_the_seconds_before_a_fault_have_their_own_row_after_a_long_calm(node_js, fault_at, edges) -> None:
-    program = f"""
-    import {{ periodsOf }} from "./series.js";
-    const fault = {{ from: {fault_at}, until: {fault_at + 5} }};
-    console.log(periodsOf(0, 200, [fault], 0.5).map((period) => period.from));
-    """
-    command = [node_js, "--input-type=module", "-e", program]
-    assert json.loads(subprocess.check_output(command, cwd=FOLDER, text=True)) == edges
+    program = "return periodsOf(0, 200, [given]).map((period) => period.from);"
+    assert evaluate(node_js, "periods", program, {"from": fault_at, "until": fault_at + 5}) == edges
+
+
+def test_no_label_lies_on_a_dot(node_js) -> None:
+    rng = random.Random(0)
+    durations = [0.01 if tick < 300 else rng.uniform(0.008, 0.1) for tick in range(1000)]
+    points = [(tick / 50, took, "ok", "eu", "put", "") for tick, took in enumerate(durations)]
+    points += [(tick / 50, 0.012, "failed", "eu", "put", "") for tick in range(100, 200)]
+    labels, places = evaluate(node_js, "latency", LABELS, points)
+    assert [label["text"] for label in labels] == ["10 ms"]
+    assert not [(x, y) for x, y in places if abs(x - labels[0]["x"]) < 25 and -12 < y - labels[0]["y"] < 2]

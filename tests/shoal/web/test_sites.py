@@ -105,12 +105,13 @@ def test_the_plots_tell_what_a_cut_has_cost(tmp_path: Path) -> None:
     with report_of(tmp_path, regions(1)) as page:
         button(page, "eu ↔ us").click()
         before, during, after, *_ = period_rows(page)
-        assert re.match("1 (eu|us): no traffic to and from (eu|us)", during["Faults"])
-        assert (before["Faults"], before["Drops"], before["Failed"]) == ("none", "0", "0")
+        _, calm, cut, healed, *_ = period_rows(page, "Figures of")
+        assert re.match("1 .*eu.*us", during["Faults"])
+        assert (before["Faults"], before["Drops"], calm["Failed"]) == ("none", "0", "0")
         assert during["us → eu"] == during["eu → us"] == "0 bit/s"
-        assert int(during["Drops"]) == pytest.approx(40, abs=3) == int(during["Failed"])
+        assert int(during["Drops"]) == pytest.approx(40, abs=3) == int(cut["Failed"])
         assert float(after["us → eu"].removesuffix(" kbit/s")) == pytest.approx(PING_BITS / 100, rel=0.05)
-        assert float(after["Median"].removesuffix(" ms")) == pytest.approx(80, abs=1)
+        assert float(healed["Median"].removesuffix(" ms")) == pytest.approx(80, abs=1)
         plot(page, "client ↔ web")
         assert int(period_rows(page)[1]["Drops"]) == pytest.approx(40, abs=3)
         page.get_by_role("img", name="Throughput over time").hover(position={"x": 60, "y": 50})

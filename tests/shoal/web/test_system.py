@@ -11,7 +11,7 @@ from shoal.engines.simulator.playback import record_simulation
 from shoal.judge import Finding, Operation, Outcome, Verdict
 from shoal.node.datapath.drops import DropReason
 from shoal.report.run_page import run_page_data
-from shoal.report.system_under_test import system_report_data
+from shoal.report.system_under_test import fault_time_spans, system_report_data
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import SplitBrainPeriod, WatchAnswer
 from shoal.scenario.results.workload_result import OperationResult, UnavailabilityPeriod, WorkloadResult
@@ -152,7 +152,7 @@ timeline:
   - {{at: 6s, do: start, container: web}}
   - {{at: 7s, do: start, node: node-2}}
 """)
-    bands = system_report_data(scenario, play(scenario).result)["faults"]
+    bands = [*fault_time_spans(play(scenario).result)]
     assert [(round(band["from"]), round(band["until"])) for band in bands] == [(1, 2), (1, 3), (4, 6), (5, 7)]
     assert [" ".join(band["details"]).count(" early") for band in bands] == [1, 0, 0, 0]
 

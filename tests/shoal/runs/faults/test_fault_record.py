@@ -4,7 +4,7 @@ import pytest
 
 import shoal
 from shoal.engines.simulator.play import play
-from shoal.report.system_under_test import system_report_data
+from shoal.report.system_under_test import fault_time_spans
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 
@@ -42,7 +42,7 @@ def test_heal_ends_every_fault_and_the_run_does_not_wait_for_its_time(fault, ids
     (effect,) = result.faults
     assert (effect.id, effect.ended_by) == ("step-0", "heal")
     assert 3 <= effect.ended < 5
-    (band,) = system_report_data(scenario, result)["faults"]
+    (band,) = fault_time_spans(result)
     assert (band["from"], band["until"]) == (effect.at, effect.ended)
 
 
