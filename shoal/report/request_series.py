@@ -38,22 +38,22 @@ def interval_width_s(lasted_s: float, count: int) -> float:
 
 
 def figures_over_time(
-    requests: Requests, width_s: float, origin: float
+    requests: Requests, width_s: float, fault_at: float | None
 ) -> Iterator[tuple[float | None, ...]]:
-    """Yield the figures of OVER_TIME for each whole interval. The time is its start, since ``origin``."""
-    for start, covered_s, answers, sent in requests.intervals(width_s, origin):
+    """Yield the figures of OVER_TIME for each whole interval. The time is its start, since the fault."""
+    for start, covered_s, answers, sent in requests.intervals(width_s, fault_at):
         if covered_s >= COVERED_MIN * width_s:
             counts = (sent.requests, sent.failed) if sent else (0, 0)
             percentiles = (sent.p50_s, sent.p95_s, sent.p99_s) if sent else (None, None, None)
-            yield round(start - origin, 6), *counts, round(answers / covered_s, 6), *percentiles
+            yield round(start - (fault_at or 0.0), 6), *counts, round(answers / covered_s, 6), *percentiles
 
 
-def over_time_data(requests: Requests, first_fault_at: float) -> dict[str, Any]:
-    """Return rate and percentiles over the time of the run. An interval begins with the first fault."""
+def over_time_data(requests: Requests, fault_at: float | None) -> dict[str, Any]:
+    """Return rate and percentiles over the time of the run. An interval begins with the fault."""
     width_s = interval_width_s(requests.span[1] - requests.span[0], len(requests.at))
     rows = [
-        (round((since or 0.0) + first_fault_at, 6), *figures)
-        for since, *figures in figures_over_time(requests, width_s, first_fault_at)
+        (round((since or 0.0) + (fault_at or 0.0), 6), *figures)
+        for since, *figures in figures_over_time(requests, width_s, fault_at)
     ]
     return {"width_s": width_s, "heads": OVER_TIME, "rows": rows}
 

@@ -51,7 +51,7 @@ def format_estimate(estimate: Estimate, figure: Figure, runs: int) -> str:
     elif figure.source != GENERATOR and figure.name == "rate_per_s":
         unit = "/s"
     numbers = [scale * number for number in (mean, estimate.margin) if number is not None]
-    largest = max(map(abs, numbers))
+    largest = float(f"{max(map(abs, numbers)):.3g}")
     is_whole = figure.name == "errors" and all(number == round(number) for number in numbers)
     digits = 0 if is_whole or not largest else max(0, 2 - math.floor(math.log10(largest)))
     text = " ± ".join(f"{number:,.{digits}f}" for number in numbers) + unit

@@ -20,8 +20,8 @@ from shoal.report.plots.plot import Plot, Series
 from shoal.report.plots.points import GENERATOR, LABELS
 from shoal.scenario.results.traffic_figures import VIRTUAL_TIME_NOTE
 
-INK, SOFT, GRID, PAPER, FAULT = "#1f2328", "#5d6670", "#d9dce0", "#fffffe", "#fbe3c4"
-_IN_PAGE = {INK: "--ink", SOFT: "--soft", GRID: "--line", PAPER: "--card", FAULT: "--fault-soft"}
+INK, SOFT, GRID, PAPER, FAULT = "#1f2328", "#5d6670", "#d9dce0", "#fffffe", "#eef0f2"
+_IN_PAGE = {INK: "--ink", SOFT: "--soft", GRID: "--line", PAPER: "--card", FAULT: "--faint"}
 """In the page, these colours follow its light or dark theme."""
 COLOURS = ("#2a7fc9", "#d55e00", "#009e73", "#c25fa0", "#b38600", "#8470d8", "#1c9db0", "#858585")
 """These can be read on white and on black. Each series also has its own marker or dashes."""
@@ -103,9 +103,11 @@ def _footnote(plot: Plot) -> str:
     if not most:
         sentences = []
     if any(mark.estimate.not_recovered for series in plot.series for mark in series.marks):
-        sentences.append("×: so many runs never recovered, so there is no mean.")
+        sentences.append("× counts the runs that never recovered: such a point has no mean.")
     if plot.width_s:
         sentences.append(f"Steps of {plot.width_s:g} s.")
+    if plot.fault and plot.fault[1]:
+        sentences.append("Grey: the fault.")
     lines = textwrap.wrap(" ".join(sentences), 90)
     return "\n".join([*lines, f"Measured {VIRTUAL_TIME_NOTE}."] if plot.is_virtual else lines)
 
@@ -116,7 +118,7 @@ def _lay_out_x(axes: Axes, plot: Plot) -> bool:
     if not plot.ticks:
         axes.margins(x=0)
         if plot.fault:
-            axes.axvspan(*plot.fault, color=FAULT, linewidth=0, alpha=0.6, zorder=0)
+            axes.axvspan(*plot.fault, color=FAULT, linewidth=0, zorder=0)
             axes.axvline(plot.fault[0], color=SOFT, linewidth=1, linestyle=":")
         return False
     places = [x for x, _ in plot.ticks]
@@ -179,7 +181,9 @@ def _lay_out_y(axes: Axes, plot: Plot, has_log_x: bool) -> float:
         # A band is very wide where the runs differ in when they jump, and must not flatten the rest.
         top = max(ends) if plot.ticks else min(max(ends), 1.5 * max(means))
         headroom = 1.25 if any(estimate.not_recovered for estimate in estimates) else 1.08
-        axes.set_ylim(scale * min(ends) * 1.08 if min(means) < 0 else 0, scale * max(top, 0) * headroom or 1)
+        top = scale * max(top, 0) * headroom or 1
+        # The axis would hide a line at 0.
+        axes.set_ylim(scale * min(ends) * 1.08 if min(means) < 0 else -0.02 * top, top)
     axes.yaxis.set_major_formatter(FuncFormatter(lambda value, _: _format_tick(value)))
     return scale
 

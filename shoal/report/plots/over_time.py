@@ -143,15 +143,16 @@ class OverTime:
         for label, (point, *_) in panel.series.items():
             rates = curves.get((figure.source, point, "rate_per_s"), {})
             curve = curves.get((figure.source, point, figure.name), {})
-            # At either end, only a few runs may have lasted long enough.
-            times = sorted(at for at, rate in rates.items() if 2 * rate.runs >= self._sweep.sound[point])
+            # At either end only some runs have lasted, and their mean would look like a change.
+            enough = 0.9 * max((rate.runs for rate in rates.values()), default=0)
+            times = sorted(at for at, rate in rates.items() if rate.runs >= enough)
             marks = [Mark(at, point, curve.get(at, Estimate())) for at in times]
             if any(mark.estimate.runs for mark in marks):
                 yield Series(label, marks)
 
     def _read_curves(self, width_s: dict[int, float]) -> _Curves:
         starts = [fault.start_s for fault in self._faults.values()]
-        usual_start = statistics.median(starts) if starts else 0.0  # for a baseline without the fault
+        usual_start = statistics.median(starts) if starts else None  # for a baseline without the fault
         curves: _Curves = defaultdict(lambda: defaultdict(Estimate))
         for key, number, requests in self._read_requests():
             origin = self._faults[key].start_s if key in self._faults else usual_start

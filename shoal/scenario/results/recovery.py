@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from shoal.scenario.results.fault_effects import FaultEffect
-from shoal.scenario.results.requests import Positions, Requests, Times
+from shoal.scenario.results.requests import Flags, Positions, Requests, Times
 from shoal.scenario.results.traffic_figures import RecoveryState
 
 TOGETHER_S = 0.1
@@ -28,6 +28,8 @@ LATER_STALL_S, LONG_STALL_S = 0.25, 1.0
 """A later stall below the first length is taken for noise. One of the second length always counts."""
 CHANCE = 0.01
 """Failures have stopped once a run of successes is less likely than this to be luck."""
+EXCESS_MIN = 2.5
+"""Where some requests always fail, an outage needs this many failures beyond the tolerated share."""
 SLOWING = frozenset({"delay", "bandwidth", "delay-call", "slow-node"})
 """These faults are meant to make requests wait. A short one would look just like a stall."""
 
@@ -45,6 +47,7 @@ class _Usual(NamedTuple):
     limit_s: float
     """A request that takes longer has waited."""
     error_rate: float = 0.0
+    """Up to this share of failures is no outage."""
 
 
 class _Stall(NamedTuple):
@@ -78,15 +81,25 @@ def _limit_above(latencies: Times, percent: int) -> float:
 
 def _usual_between(requests: Requests, since: float, until: float) -> _Usual | None:
     """Return what the last requests between two times were like; None if too few have succeeded."""
-    first, last = requests.first_sent_from(since), requests.first_sent_from(until)
-    # The earlier half can have the start of the system, or the backlog of the previous fault.
-    first = max(first, last - USUAL_MAX, min((first + last) // 2, last - USUAL_MIN))
+    last = requests.first_sent_from(until)
+    first = max(requests.first_sent_from(since), last - USUAL_MAX)
     chosen = first + np.flatnonzero(requests.ended[first:last] < until)
-    ok = requests.ok[chosen]
-    if np.count_nonzero(ok) < USUAL_MIN:
+    served = chosen[requests.ok[chosen]]
+    if len(served) < USUAL_MIN:
         return None
-    since_first_success = ok[np.argmax(ok) :]
-    return _Usual(_limit_above(requests.took_s[chosen[ok]], 99), 1 - float(since_first_success.mean()))
+    # The earlier half can have the start of the system, or the backlog of the previous fault.
+    recent = served[-max(USUAL_MIN, len(served) // 2) :]
+    return _Usual(_limit_above(requests.took_s[recent], 99), _tolerated_share(requests.ok[chosen]))
+
+
+def _tolerated_share(ok: Flags) -> float:
+    """Return a share of failures that is clearly above that of these requests; 0 if none has failed."""
+    ok = ok[np.argmax(ok) :]
+    bursts = int(np.count_nonzero(ok[:-1] & ~ok[1:]))  # so that one short outage is no usual rate
+    usual = max(bursts / len(ok), 1 - float(ok[len(ok) // 2 :].mean()))
+    if not usual:
+        return 0.0
+    return min(3 * usual + 6 / len(ok), (1 + usual) / 2)
 
 
 def _recovery_from(requests: Requests, fault: FaultEffect, next_start: float, usual: _Usual) -> Recovery:
@@ -110,10 +123,9 @@ def _end_of_failures(requests: Requests, own: Positions, fault: FaultEffect, err
     if requests.ok[own].all():
         return -math.inf
     # The sum grows while clearly more requests fail than usual. Without usual errors, it peaks at the last.
-    tolerated = min(4 * error_rate, (1 + error_rate) / 2)
-    excess = np.cumsum(~requests.ok[own] - tolerated)
+    excess = np.cumsum(~requests.ok[own] - error_rate)
     peak = int(np.argmax(excess))
-    if error_rate and excess[peak] - min(0.0, excess[: peak + 1].min()) < 3:
+    if error_rate and excess[peak] < EXCESS_MIN:
         return -math.inf
     failures = own[: peak + 1][~requests.ok[own[: peak + 1]]]
     last, needed = int(failures[-1]), _successes_needed(failures)

@@ -112,22 +112,23 @@ class Requests:
             p99_s=float(times[rank_of(99, count)]),
         )
 
-    def interval(self, since: float, until: float) -> Interval:
-        """Return the figures of one interval. Each request and each answer belongs to exactly one."""
-        sent = slice(self.first_sent_from(since), self.first_sent_from(until))
-        return Interval(
-            since,
-            round(self.covered_s(since, until), 6),
-            self.count_answers(since, until),
-            self.statistics(sent, since, until),
-        )
+    def intervals(self, width_s: float = 1.0, fault_at: float | None = None) -> Iterator[Interval]:
+        """Yield all intervals from the first request to the last event. Each request belongs to one.
 
-    def intervals(self, width_s: float = 1.0, origin: float = 0.0) -> Iterator[Interval]:
-        """Yield all intervals from the first request to the last event. One begins at ``origin``."""
+        With ``fault_at``, an interval begins at that time, and has the requests that were open then.
+        """
+        origin = fault_at or 0.0
         last = max(self.at[-1], self.stopped - ROUNDING_S, *self.arrivals[-1:])
         first_number, last_number = (math.floor((at - origin) / width_s) for at in (self.at[0], last))
         for number in range(first_number, last_number + 1):
-            yield self.interval(origin + number * width_s, origin + (number + 1) * width_s)
+            since, until = (origin + edge * width_s for edge in (number, number + 1))
+            sent = np.arange(self.first_sent_from(since), self.first_sent_from(until))
+            if fault_at is not None and number < 0:
+                sent = sent[self.ended[sent] < fault_at]
+            elif fault_at is not None and number == 0:
+                sent = self.in_flight(since, until)
+            covered_s, answers = round(self.covered_s(since, until), 6), self.count_answers(since, until)
+            yield Interval(since, covered_s, answers, self.statistics(sent, since, until))
 
 
 def column_of(samples: Samples, name: Column) -> NDArray[Any]:
