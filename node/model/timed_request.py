@@ -43,6 +43,8 @@ class Series(msgspec.Struct, frozen=True, kw_only=True):
     first: int = 0
     """The number of the first request to send."""
     keeps_connections: bool = False
+    tick_s: float = 0.0
+    """The shortest time between two wake-ups. The requests that are due by then leave together."""
 
 
 class EndOfSeries(msgspec.Struct, frozen=True):

@@ -19,6 +19,7 @@ from ..tasks import TaskScope
 from .connection_pool import ConnectionPool, Origin
 from .http_response import BadResponse, ResponseReader
 from .resolve import NameNotResolved, NameResolver, is_ip_address, reverse_dns_name
+from .shared_timeout import SharedTimeout
 
 LOOKUP_GRACE_S = 1.0
 """How much longer than its timeout a ping or a DNS query may wait for a name server."""
@@ -52,12 +53,14 @@ class TimedClient:
         self._sockets, self._clock, self._tasks = sockets, clock, tasks
         self._resolver = NameResolver(sockets, rng)
         self._pool, self._keeps_connections = ConnectionPool(idle_max), idle_max > 0
+        self._timeout = SharedTimeout(clock)
         self._lookups: dict[str, tuple[asyncio.Task[str], float]] = {}
         """The latest lookup of each name, and when it began."""
 
     def close(self) -> None:
         """Close the kept connections."""
         self._pool.close()
+        self._timeout.close()
 
     async def send(self, request: TimedRequest, timeout_s: float) -> RequestFailure | None:
         """Send a request, and return why it has failed; None if it has succeeded. Raises NoSocket."""
@@ -68,10 +71,8 @@ class TimedClient:
                 case "resolve":
                     await self._resolve(request.to, timeout_s)
                 case "fetch":
-                    async with asyncio.timeout(timeout_s):
-                        if request.message:
-                            return await self._send_message(request)
-                        await self._download(request.to)
+                    fetch = self._send_message(request) if request.message else self._download(request.to)
+                    return await self._timeout.limit(fetch, timeout_s)
         except _Failed as error:
             return RequestFailure("error", str(error))
         except TimeoutError:

@@ -9,6 +9,7 @@ more access than `docker exec` does.
 import asyncio
 import contextlib
 import itertools
+import math
 import random
 from collections.abc import AsyncGenerator
 from functools import partial
@@ -57,15 +58,18 @@ class TimedRequestRoutes:
 class _ExactSleeper:
     """Implements Timekeeper with the timers of a node's clock, which are more exact than its sleep."""
 
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
-
-    def now(self) -> float:
-        return self._clock.now()
+    def __init__(self, clock: Clock, tick_s: float) -> None:
+        self._clock, self._tick_s = clock, tick_s
+        self._woken_for = -math.inf
+        self.now = clock.now
 
     async def sleep_until(self, at: float) -> None:
+        if at <= self.now():
+            await self._clock.sleep(0)
+            return
+        self._woken_for = max(at, self._woken_for + self._tick_s)
         is_due = asyncio.Event()
-        timer = self._clock.call_at(at, is_due.set)
+        timer = self._clock.call_at(self._woken_for, is_due.set)
         try:
             await is_due.wait()
         finally:
@@ -117,7 +121,8 @@ class _Session:
                 idle_max = series.schedule.open_max if series.keeps_connections else 0
                 client = TimedClient(self._sockets, self._clock, rng, self._tasks, idle_max)
                 send = partial(self._send, client, series)
-                loop = OpenLoop(series.schedule, _ExactSleeper(self._clock), send, self._add_result)
+                sleeper = _ExactSleeper(self._clock, series.tick_s)
+                loop = OpenLoop(series.schedule, sleeper, send, self._add_result)
                 running = self._tasks.start(loop.run(itertools.count(series.first), self._tasks), "series")
                 running.add_done_callback(lambda _: self._is_over.set())
                 with contextlib.closing(client):

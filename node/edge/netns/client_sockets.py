@@ -138,6 +138,14 @@ class _KernelConnection(SocketStream):
         assert received is not None, "only what has arrived ends the wait"
         return received
 
+    async def write(self, data: bytes) -> None:
+        try:
+            sent = self._socket.send(data)
+        except BlockingIOError:
+            sent = 0
+        if sent < len(data):
+            await super().write(data[sent:])
+
     def _on_readable(self, bytes_max: int) -> None:
         if self._received is not None:  # nobody reads, so the rest stays in the kernel
             self._is_watched = False

@@ -38,6 +38,8 @@ PROCESSES_MAX = 64
 """How many requests may be open while each is a real process."""
 LEAD_S = 0.005
 """The first request is due this long after a real host is ready, so that the schedule reaches it in time."""
+TICK_S = 0.0004
+"""Above 2,500 requests a second, a wake-up for each would cost more than the request itself."""
 RETRY_S = 0.05
 """How often Shoal looks whether the client's container runs again."""
 IDLE_S = 3600.0
@@ -210,6 +212,7 @@ class RequestSender:
             requests=tuple(timed_request(spec, server) for server in range(len(spec.targets))),
             first=self._first_open,
             keeps_connections=spec.keeps_connections,
+            tick_s=0.0 if self._testbed.has_virtual_time else TICK_S,
         )
         lines = msgspec.json.encode(series) + b"\n"
 

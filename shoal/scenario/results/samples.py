@@ -28,7 +28,7 @@ _FORMATS: dict[Column, str] = {
     "failure": "H",
 }
 """The type of each column, as the module struct writes it."""
-_PACKERS = {name: struct.Struct(code).pack for name, code in _FORMATS.items()}
+_PACKERS = [struct.Struct(code).pack for code in _FORMATS.values()]
 
 
 class Sample(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -101,15 +101,17 @@ class Samples(msgspec.Struct, Sequence[Sample], metaclass=_SequenceMeta, dict=Tr
         """Add a sample at the end."""
         failure = self._number_of(Failure(sample.said, sample.status, sample.cause, sample.is_unknown))
         values = sample.traffic, sample.at, sample.took_s, sample.wait_s, sample.ok, sample.server, failure
-        for (name, pack), value in zip(_PACKERS.items(), values, strict=True):
-            self.columns[name] += pack(value)
+        for column, pack, value in zip(self.columns.values(), _PACKERS, values, strict=True):
+            column.extend(pack(value))
 
     @cached_property
     def _numbers(self) -> dict[Failure, int]:
         return {failure: number for number, failure in enumerate(self.failures)}
 
     def _number_of(self, failure: Failure) -> int:
-        if failure not in self._numbers and len(self.failures) > FAILURES_MAX:
+        if (number := self._numbers.get(failure)) is not None:
+            return number
+        if len(self.failures) > FAILURES_MAX:
             failure = failure._replace(said=TOO_VARIED)
         if failure not in self._numbers:
             self._numbers[failure] = len(self.failures)

@@ -181,7 +181,7 @@ def test_requests_that_were_not_sent_can_be_lost_ones(monkeypatch):
     monkeypatch.setattr(open_loop, "BEHIND_S_MAX", -1)
     verdict = played(CUT + "lasts: 5s\ntraffic: [{from: aa, to: bb, every: 100ms, may_lose: 1}]").verdict
     assert verdict.word == "undecided"
-    assert "requests were not sent" in verdict.undecided[0]
+    assert "requests were not sent" in str(verdict.undecided)
 
 
 # -- scripts --------------------------------------------------------------------------------------
