@@ -37,7 +37,7 @@ def traffic_figures(scenario: Scenario, result: Result) -> Iterator[dict[str, An
         notes.append(f"The run had too many faults to keep: {unlisted:,} have no rows.")
     for traffic, source in zip(result.traffic, result.sources(), strict=True):
         spec = scenario.traffic[traffic.traffic]
-        first_fault_at = min((fault.at for fault in traffic.faults), default=0.0)
+        first_fault_at = min((fault.at for fault in traffic.faults), default=None)
         yield {
             "traffic": traffic.traffic,
             "name": traffic.name,
