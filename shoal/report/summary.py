@@ -19,6 +19,7 @@ from shoal.scenario.results.guest_run import NO_LATENCIES
 from shoal.scenario.results.outcomes import outcome_summary_lines
 from shoal.scenario.results.printed_figures import format_figure
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, ServiceResult
+from shoal.scenario.results.traffic_figures import VIRTUAL_TIME, VIRTUAL_TIME_NOTE, format_rate
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
@@ -97,6 +98,8 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
     yield from _traffic_lines(scenario, result)
     yield from (f"{name} = {format_figure(value)}" for name, value in result.figures.items())
+    if (result.traffic or result.figures) and result.timing == VIRTUAL_TIME:
+        yield f"measured {VIRTUAL_TIME_NOTE}"
     yield from map(describe_service_outages, result.services)
     yield from _watch_history_lines(result)
     for both in result.rivals[:OUTAGES_SHOWN]:
@@ -129,8 +132,9 @@ def _traffic_lines(scenario: Scenario, result: Result) -> Iterator[str]:
             # Random faults look for a bug in the history, which their rows would push off the screen.
             yield from table_lines(traffic, 0 if has_random_faults else FAULTS_SHOWN)
         else:
-            every = span(scenario.traffic[traffic.traffic].every_s)
-            yield f"{traffic.name} every {every}: {describe_outcomes(traffic)}"
+            spec = scenario.traffic[traffic.traffic]
+            pace = f"at {format_rate(spec.rate_per_s)}" if spec.rate_per_s else f"every {span(spec.every_s)}"
+            yield f"{traffic.name} {pace}: {describe_outcomes(traffic)}"
             yield from table_lines(traffic)
 
 

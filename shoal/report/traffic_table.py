@@ -6,8 +6,6 @@ from typing import NamedTuple
 from shoal.judge.values import counted
 from shoal.scenario.results.traffic_figures import (
     LATE_S,
-    REAL_TIME,
-    VIRTUAL_TIME_NOTE,
     RequestStatistics,
     StatisticsAroundFault,
     TrafficResult,
@@ -49,7 +47,7 @@ def describe_recovery(fault: StatisticsAroundFault) -> str:
     """Return a clause on how long the clients were not served, to follow a fault's text; or ""."""
     if fault.recovery_state == "not recovered":
         return "; the clients were not served again for good"
-    return f"; served again after {format_latency(fault.recovery_s)}" if fault.recovery_s else ""
+    return f"; served again {format_latency(fault.recovery_s)} after it began" if fault.recovery_s else ""
 
 
 def _build_row(fault: str, phase: str, figures: RequestStatistics | None) -> TrafficRow:
@@ -91,11 +89,6 @@ def describe_outcomes(traffic: TrafficResult) -> str:
     return f"{text}; longest time without {missing}: {least}{traffic.without_success_s:.1f} s"
 
 
-def describe_timing(traffic: TrafficResult) -> str:
-    """Return the warning that figures from virtual time need; otherwise ""."""
-    return "" if traffic.timing == REAL_TIME else VIRTUAL_TIME_NOTE
-
-
 def table_lines(traffic: TrafficResult, faults_max: int = FAULTS_SHOWN) -> Iterator[str]:
     """Yield the lines of a text table of request counts, error rates and latencies around each fault."""
     if missed := describe_missed_rate(traffic):
@@ -108,8 +101,6 @@ def table_lines(traffic: TrafficResult, faults_max: int = FAULTS_SHOWN) -> Itera
     if more := traffic.faults[faults_max:]:
         count = f"and {len(more):,} more" if faults_max else f"around {counted(len(more), 'fault')}"
         yield f"  {count}: --json and faults.csv have all faults"
-    if timing := describe_timing(traffic):
-        yield f"  {timing}"
 
 
 def _format_line(phase: str, cells: tuple[str, ...]) -> str:

@@ -139,7 +139,7 @@ def test_the_summary_the_json_and_the_files_agree_and_name_virtual_time(tmp_path
     (traffic,), text = result.as_json()["traffic"], "\n".join(summary(scenario, result))
     assert float(run["recovery_s"]) == float(cut["recovery_s"]) == traffic["recovery_s"]
     assert traffic["recovery_s"] == pytest.approx(1.5, abs=0.1)
-    assert f"served again after {traffic['recovery_s']:.3g} s" in text
+    assert f"served again {traffic['recovery_s']:.3g} s after it began" in text
     for where in (text, traffic["timing"], *(rows_of(tmp_path, name[:-4])[0]["timing"] for name in FILES)):
         assert "computing is not counted" in where
 
