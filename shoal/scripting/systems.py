@@ -154,7 +154,7 @@ class ComposeAndTrafficMixin:
         Raises ValueError. The swarm's verdict is undecided until ``finish`` is called on the result.
         """
         session = self._session
-        if "to" in options:
+        if options.get("to"):
             options["to"] = self._server_names(options["to"])
         self._start_traffic(
             "workload", {**options, "from": self._container_names(containers), "model": model}
@@ -180,11 +180,10 @@ class ComposeAndTrafficMixin:
         self._session.note(f"start the {call} {spec.name}")
         self._session.wait_for(run.add_partial_scenario(part, is_scripted=True))
 
-    def _server_names(self, to: str | Container | Iterable[str | Container]) -> str | list[str]:
-        """Return the value of `to`, which can also have aliases and addresses."""
-        if isinstance(to, str | Container):
-            return to.name if isinstance(to, Container) else to
-        names = [server.name if isinstance(server, Container) else server for server in to]
+    def _server_names(self, to: str | Container | Iterable[str | Container]) -> list[str]:
+        """Return the servers of `to`, which can also be aliases and addresses."""
+        some = [to] if isinstance(to, str | Container) else to
+        names = [server.name if isinstance(server, Container) else server for server in some]
         return list(expand_replica_names(names, replicas_of(self._session.docker.containers)))
 
     def _container_names(self, containers: Iterable[str | Container]) -> list[str]:

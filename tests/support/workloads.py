@@ -40,6 +40,9 @@ class Store:
     def count_ended_faults(self):
         return 0
 
+    async def overhead_s(self, _name):
+        return 0.0
+
     def was_container_host_killed(self, _name):
         return False
 

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.step_keys import container_of
+from shoal.scenario.schema.roles import listed_candidates
+from shoal.scenario.schema.step_keys import container_fields_of, container_of, node_fields_of
 
 ALL = "-*"
 _ADDRESS = re.compile(r"(?P<scheme>(\w+://)?)(?P<host>[^:/]+)(?P<rest>.*)")
@@ -48,8 +49,20 @@ def _expand_in_traffic(traffic: ScenarioTraffic, replicas: Replicas) -> Scenario
     return traffic if tuple(targets) == traffic.targets else replace(traffic, to=tuple(targets))
 
 
+def _expand_candidates(value: object, replicas: Replicas) -> object:
+    """Expand `web-*` in each role of a field that lists its candidates, as in `primary=web-*`."""
+    if isinstance(value, tuple):
+        return tuple(_expand_candidates(element, replicas) for element in value)
+    if isinstance(value, str) and (candidates := listed_candidates(value, watches=())):
+        return f"{value.partition('=')[0]}={','.join(expand_replica_names(candidates, replicas))}"
+    return value
+
+
 def expand_replicas_in_step(step: model.AnyStep, replicas: Replicas) -> list[model.AnyStep]:
     """Expand each `web-*` in a step. A step that takes a single container becomes one step per replica."""
+    for field, value in (container_fields_of(step) | node_fields_of(step)).items():
+        if (expanded := _expand_candidates(value, replicas)) != value:
+            step = replace(step, **{field: expanded})
     step, name = expand_container_lists(step, replicas), container_of(step)
     if name not in replicas:
         return [step]
