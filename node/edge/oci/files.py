@@ -28,6 +28,8 @@ from .out_folder import is_empty, own_out_folder
 from .streams import read_pipe_chunks, write_input
 
 NewKeeper = Callable[[], Awaitable[KeeperClient]]
+FILE_CLOCK_LAG_S = 0.5
+"""The times of files come from the kernel's coarse clock, which can be behind by several ticks."""
 
 
 def _make_public_folder(directory: Path) -> None:
@@ -128,7 +130,8 @@ class RealContainerFiles:
         elif await self.stat(f"{OUT_FOLDER}/.") is None:
             return
         else:
-            since_s = parse_rfc3339(container.created)  # older files are the image's or the user's
+            # Older files are the image's or the user's.
+            since_s = parse_rfc3339(container.created) - FILE_CLOCK_LAG_S
         async with aclosing(self.stream_tar_archive(f"{OUT_FOLDER}/.", since_s)) as pieces:
             async for piece in pieces:
                 yield piece

@@ -43,8 +43,11 @@ class SimulatedDockerClient:
         return response
 
     async def download(self, node: str, path: str, receive: Callable[[bytes], None]) -> Response:
-        """Send a GET request, and pass the body of a success to ``receive``. Raises EngineApiError."""
-        return await self._run_on_node(node, self._send_api_request(node, "GET", path, None, receive=receive))
+        """Send a GET request, and pass the body of a success to ``receive``. Raises EngineApiError.
+
+        It starts no task, which would change the order of the other events of this instant.
+        """
+        return await self._send_api_request(node, "GET", path, None, receive=receive)
 
     async def exec_in_container(
         self,

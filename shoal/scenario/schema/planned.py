@@ -6,7 +6,7 @@ The real end times can differ. During and after a run, they are in faults/record
 import math
 from collections.abc import Sequence
 
-from shoal.scenario.schema.model import ExpectStep, HealStep, Scenario, fault_duration_of
+from shoal.scenario.schema.model import ExecStep, ExpectStep, HealStep, Scenario, fault_duration_of
 from shoal.scenario.schema.step import Step
 
 
@@ -36,11 +36,14 @@ def planned_duration_of(scenario: Scenario) -> float:
 
 
 def measures_throughput(scenario: Scenario) -> bool:
-    """Return whether any `expect` step measures throughput.
+    """Return whether an `expect` step measures throughput, or the user's own generator gives `figures`.
 
     This matters because recording packets would slow that traffic down.
     """
-    return any(isinstance(step, ExpectStep) and step.throughput for step in scenario.timeline)
+    return any(
+        (isinstance(step, ExpectStep) and step.throughput) or (isinstance(step, ExecStep) and step.figures)
+        for step in scenario.timeline
+    )
 
 
 def can_observe_successful_requests(scenario: Scenario) -> bool:
