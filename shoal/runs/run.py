@@ -17,14 +17,14 @@ from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.runs.background import BackgroundStepRunner
 from shoal.runs.checks.automatic.observer import ProgramObserver
-from shoal.runs.checks.convergence import RecoveryTimes, SwarmRecoveryCheck
+from shoal.runs.checks.convergence import SwarmRecoveryCheck
 from shoal.runs.checks.durability import DurabilityDoubts
 from shoal.runs.checks.expectations import count_drops
 from shoal.runs.checks.invariants.catalogue import create_invariants
 from shoal.runs.checks.invariants.invariant import SETTLE_S
 from shoal.runs.checks.invariants.runner import INTERVAL_S, InvariantRunner
 from shoal.runs.checks.observations import Check, RunObservations
-from shoal.runs.checks.parties import SWARM, FailureCauseClassifier
+from shoal.runs.checks.parties import FailureCauseClassifier
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.runs.checks.table import run_checks
 from shoal.runs.checks.traffic_limits import with_extent_of_losses
@@ -46,6 +46,7 @@ from shoal.runs.step_results import (
     report_failed_undo,
     report_step_result,
     report_step_start,
+    report_swarm_recovery,
 )
 from shoal.runs.wait_step import WaitStepExecutor
 from shoal.runs.workload.pace import interval_of_bursts
@@ -57,7 +58,6 @@ from shoal.scenario.results.outcomes import (
     RUN_IS_COMPLETE,
     SHOAL_IS_SOUND,
     STEP_SUCCEEDS,
-    SWARM_RECOVERS,
     Claim,
 )
 from shoal.scenario.results.result import Result, StepResult
@@ -334,16 +334,8 @@ class Run:
         # A dead host stays a member until its lease ends.
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.node_names()) else 0.0
         times = await self.recovery.wait_for_recovery(lease_s + self.scenario.recovery)
-        self._report_swarm_recovery(times)
+        report_swarm_recovery(self.log, times, self.scenario.recovery)
         return times.everything is not None
-
-    def _report_swarm_recovery(self, times: RecoveryTimes) -> None:
-        """Log whether the swarm has recovered, or which of tables, names and containers was late first."""
-        if times.everything is not None:
-            self.log.add_outcome(SWARM_RECOVERS.held())
-            return
-        late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
-        self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(times.first_late_part))
 
     async def end_faults_and_check(self, settle_s: float | None = None) -> None:
         """End the faults and the traffic, and give the system ``settle_s``, or else `settle`, to recover."""

@@ -3,8 +3,11 @@
 from collections.abc import Iterable
 
 from shoal.runs.background import is_background_step
+from shoal.runs.checks.convergence import RecoveryTimes
+from shoal.runs.checks.parties import SWARM
 from shoal.runs.faults.record import Fault
 from shoal.runs.log import RunLog
+from shoal.scenario.results.outcomes import SWARM_RECOVERS
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
@@ -53,6 +56,15 @@ def report_failed_undo(log: RunLog, fault: Fault, text: str, facts: FailureFacts
     else:
         what = describe_step(fault.step)
         log.fail_run("step", what, f"{what}: {text}", facts.during("undo"), fault.number)
+
+
+def report_swarm_recovery(log: RunLog, times: RecoveryTimes, within_s: float) -> None:
+    """Log whether the swarm has recovered, or which of tables, names and containers was late first."""
+    if times.everything is not None:
+        log.add_outcome(SWARM_RECOVERS.held())
+        return
+    late = f"Shoal's swarm has not recovered {within_s:g} s after the last fault"
+    log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(times.first_late_part))
 
 
 def build_step_result(

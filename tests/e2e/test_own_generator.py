@@ -39,7 +39,8 @@ timeline:
     background: true
     command: [redis-benchmark, -h, db, -t, set, -c, "1", -n, "20", --csv]
     figures: {rate_per_s: '"SET","([\\d.]+)"'}
-  - {at: 0s, do: exec, container: bench, command: [sh, -c, "seq 900000 | tee /out/rows; echo oh >&2"], prints: "1"}
+  - {at: 0s, do: exec, container: bench, prints: "1",
+     command: [sh, -c, "seq 1300000 | tee /out/rows; echo oh >&2"]}
 """
 
 
@@ -57,7 +58,7 @@ def test_a_project_keeps_its_output_and_its_files(sh, command, request):
         (sh.folder / name).write_text(text)
     said = sh(f"mkdir hers; echo hers >hers/old; shoal {command} it.yaml --keep run || test $? = 3")
     run = sh.folder / "run"
-    rows = "".join(f"{number}\n" for number in range(1, 900_001))
+    rows = "".join(f"{number}\n" for number in range(1, 1_300_001))
     files = {str(file.relative_to(run)): file.read_text() for file in run.glob("out/*/*")}
     assert files.pop("out/bench/rows") == rows
     assert files == {"out/built/new": "image\n", "out/mounted/copy": "hers\n"}, said

@@ -14,6 +14,7 @@ from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results import run_files
 from shoal.testbed import command_output
+from tests.verdicts.as_script import perform
 
 HEAD = """\
 title: It
@@ -118,9 +119,8 @@ def test_a_wrong_figure_is_refused(figures, more, error):
 
 
 def test_a_missing_figure_leaves_a_script_undecided():
-    with pytest.raises(shoal.Undecided, match="figure n is missing"), shoal.simulated(nodes=1) as swarm:
-        swarm.run("load", "sleep", "99")
-        swarm.do("exec", container="load", command=["true"], figures={"n": r"(\d)"})
+    with pytest.raises(shoal.Undecided, match="figure n is missing"), shoal.simulated(nodes=2) as swarm:
+        perform(swarm, timeline(command("true", figures={"n": r"(\d)"})))
 
 
 def test_a_generator_in_the_background_may_last_as_long_as_the_timeline():
