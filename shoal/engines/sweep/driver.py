@@ -28,7 +28,7 @@ from shoal.engines.sweep.points import ChangedScenario, PointReader
 from shoal.engines.sweep.progress import SweepProgress
 from shoal.engines.sweep.sources import SourceDigests
 from shoal.judge.values import counted
-from shoal.report.folder import write_run_folder
+from shoal.report.folder import write_lines, write_run_folder
 from shoal.report.summary import engine_choice_lines
 from shoal.report.tables import Label, tables_of
 from shoal.runs.faults.chaos import generate_scenario_for_seed
@@ -188,6 +188,8 @@ class SweepDriver:
             played = generate_scenario_for_seed(with_detour(scenario, result.detour), run.seed)
             folder, again = self._folder.make_folder_of(run), self.replay_command(run)
             write_run_folder(folder, played, result, measured.printed, again, with_requests=False)
+            if measured.crash:
+                write_lines(folder / "crash.txt", measured.crash.splitlines())
         self._rows.append(self._folder.tables.append(tables_of(result, Label(*run))))
 
     def replay_command(self, run: PlannedRun) -> str:

@@ -34,6 +34,8 @@ class Measurement:
     refusal: str = ""
     """Why the scenario cannot be played here at all."""
     attempts: int = 1
+    crash: str = ""
+    """The traceback, if a bug of Shoal has ended the run."""
 
     @property
     def verdict(self) -> Verdict:
@@ -66,13 +68,13 @@ def carry_out(job: Job, cancelled: threading.Event | None = None) -> Measurement
 
 def measurement_of_error(blank: Result, error: Exception) -> Measurement:
     """Return the undecided run that stands for one which an error has prevented."""
-    if isinstance(error, _EXPECTED_ERRORS):
-        reason = str(error)
-    else:
-        reason = f"Shoal has crashed with {error!r}: report it\n{''.join(traceback.format_exception(error))}"
+    reason, crash = str(error), ""
+    if not isinstance(error, _EXPECTED_ERRORS):
+        reason = f"Shoal has crashed with {error!r}: report it, with the crash.txt that --keep saves"
+        crash = "".join(traceback.format_exception(error))
     is_refusal = isinstance(error, _REFUSALS) and not isinstance(error, TimedOut)
     result = blank.with_further_outcome(SHOAL_IS_SOUND.unchecked(reason))
-    return Measurement(as_spoiled(result), refusal=reason if is_refusal else "")
+    return Measurement(as_spoiled(result), refusal=reason if is_refusal else "", crash=crash)
 
 
 def as_spoiled(result: Result) -> Result:
