@@ -61,7 +61,6 @@ from shoal.scenario.results.outcomes import (
     Claim,
 )
 from shoal.scenario.results.result import Result, StepResult
-from shoal.scenario.results.traffic_figures import RequestRate, TrafficEntry
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.distance import longest_round_trip_s
@@ -400,10 +399,6 @@ class Run:
         context = FindingContext(self.automatic, self.faults, self.first_start, output, log.outputs)
         outcomes = await context.added_to([with_extent_of_losses(outcome, evidence) for outcome in outcomes])
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
-        entries = tuple(
-            TrafficEntry(name=spec.name, rate=self.traffic.rates.get(number, RequestRate()))
-            for number, spec in enumerate(self.scenario.traffic)
-        )
         result = replace(
             result,
             workloads=tuple(checked.histories),
@@ -411,7 +406,6 @@ class Run:
             services=tuple(self._project.services.values()),
             figures=dict(self.executor.commands.figures),
             faults=effects,
-            entries=entries,
             story=tuple(log.story),
             notes=(*result.notes, *self.lateness.notes),
             delays=self.lateness.totals if self.lateness.totals.delivered else None,

@@ -5,6 +5,7 @@ from shoal.runs.checks.observations import RunObservations
 from shoal.runs.checks.started import describe_error_exits
 from shoal.runs.observers.leaders import find_rival_leaders
 from shoal.scenario.results.result import Result
+from shoal.scenario.results.traffic_figures import RequestRate, TrafficEntry
 
 
 def result_from_observations(evidence: RunObservations, world: str, seed: int) -> Result:
@@ -19,6 +20,10 @@ def result_from_observations(evidence: RunObservations, world: str, seed: int) -
         lasted_s=evidence.now,
         steps=tuple(evidence.steps),
         samples=evidence.traffic.samples[:],
+        entries=tuple(
+            TrafficEntry(name=spec.name, rate=evidence.traffic.rates.get(number, RequestRate()))
+            for number, spec in enumerate(evidence.scenario.traffic)
+        ),
         rivals=find_rival_leaders(evidence.watches.answers, evidence.watches.sole_roles),
         errors=describe_error_exits(evidence.scenario, evidence.output),
         allowed=tuple(outcome.detail for outcome in evidence.automatic if outcome.state == "waived"),
