@@ -112,5 +112,5 @@ def _timeline_lanes(scenario: Scenario, result: Result) -> dict[str, list[tuple[
     for name, lane in lanes.items():
         if len(lane) > BARS_MAX:
             left_out = f"{counts[name] - BARS_MAX} more changes are not shown"
-            lane[BARS_MAX:] = [(lane[BARS_MAX][0], False, left_out)]
+            lane[BARS_MAX:] = [(lane[BARS_MAX][0], None, left_out)]
     return lanes

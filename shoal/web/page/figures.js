@@ -44,7 +44,8 @@ export function coveredIn(spans, { from, until }) {
 
 /** Returns the successful answers that arrived in a period, for each second of it in which calls were `measured`; else null. */
 export function rateIn(points, period, measured) {
-  const length = coveredIn(measured, period), hasArrived = (point) => point[2] === "ok" && endOf(point) >= period.from && endOf(point) < period.until;
+  const length = coveredIn(measured, period), endsIn = (point, { from, until }) => endOf(point) >= from && endOf(point) < until;
+  const hasArrived = (point) => point[2] === "ok" && endsIn(point, period) && measured.some((span) => endsIn(point, span));
   return length > 0 ? countOf(points.filter(hasArrived)) / length : null;
 }
 

@@ -108,7 +108,7 @@ export function lanesPicture({ title, axis, lanes, notes }) {
     return box + (widthOfText(words) + 8 < width ? text(x + 4, y + 4, words, { fill: ink }) : "");
   };
   const middle = (n) => BAR_ROW * (n + 0.5), square = { path: "M-6-6h12v12h-12z", isFilled: true };
-  const keys = [["leads", "leads"], ["follows", "works"], ["no", "fails"], ["unseen", "slow to answer"]]
+  const keys = [["leads", "leads"], ["follows", "works"], ["no", "fails"], ["unseen", "slow, or not shown"]]
     .filter(([look]) => lanes.some(([, bars]) => bars.some((one) => one.look === look))).map(([look, label]) => ({ label, mark: square, color: BARS[look][0] }));
   const shapes = lanes.map(([, bars], n) => bars.map(bar(middle(n))).join("")).join("\n");
   return pictureOf({ title, axis, notes, keys, shapes, height: BAR_ROW * lanes.length, ticks: lanes.map(([name], n) => [middle(n), name]), quantity: "" });

@@ -52,7 +52,7 @@ export function forks(page) {
   if (!run.forks.length && !page.about.is_fork) return nothing;
   const open = run.forks.filter((choice) => at < choice.until), more = open.slice(FORKS_SHOWN);
   const list = (some) => html`<ul>${repeat(some, (choice) => choice.step, fork)}</ul>`;
-  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${sending(page, `${step}@${at}`)}>From here, without: ${what}</button>` : `From here, without: ${what}`}
+  const fork = ({ step, what }) => html`<li>${canAct ? html`<button @click=${sending(page, `${step}@${at}`)}>From here, without step ${step}: ${what}</button>` : `From here, without step ${step}: ${what}`}
     ${command(page, `${run.again} --without ${step}@${at} --report fork.html`)}</li>`;
   return html`<section class="box forks" aria-label="Fork"><h2>Fork</h2>
     ${open.length ? list(open.slice(0, FORKS_SHOWN)) : html`<p class="soft">Go back in time, to let the run go on without one of its faults.</p>`}

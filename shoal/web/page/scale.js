@@ -54,5 +54,5 @@ export function logScale(least, most, height) {
     const factors = high - low === 1 && power < high ? [1, 2, 5] : [1];
     ticks.push(...factors.map((factor) => Number(`${factor}e${power}`)));
   }
-  return { y: (value) => height - TOP - (room * (Math.log10(Math.max(least, value)) - low)) / (high - low), ticks };
+  return { y: (value) => height - TOP - (room * Math.max(0, Math.log10(value) - low)) / (high - low), ticks };
 }

@@ -11,7 +11,7 @@ const shown = (value, format) => (value === null || value === undefined ? NOTHIN
 const milliseconds = (seconds) => `${threeDigits(1000 * seconds)} ms`;
 const share = ({ errors, requests }) => `${errors < requests ? Math.min(99.9, threeDigits((100 * errors) / requests)) : 100}%`;
 
-const CALL_HEADS = ["Failed", "Failed %", "Answers/s", "Median", "p95", "p99"];
+const CALL_HEADS = ["Failed", "Failed\u00a0%", "Answers/s", "Median", "p95", "p99"];
 
 function callCells(calls) {
   return [shown(calls?.requests, figure), shown(calls?.errors, figure), shown(calls?.requests ? calls : null, share), shown(calls?.rate_per_s, threeDigits), ...["p50_s", "p95_s", "p99_s"].map((name) => shown(calls?.[name], milliseconds))];
@@ -51,6 +51,6 @@ export function trafficSheet({ axis, source, timing }, { total, faults, recoveri
     };
   };
   const around = (fault, n) => ["before", "during", "after"].map((period) =>
-    row(period === "during" ? `${n + 1} at ${axis.text(fault.at)}: ${fault.what}${recoveries[n]}` : String(n + 1), period, fault[period], { ...fault, number: n + 1 }));
+    row(period === "during" ? `fault ${n + 1} at ${axis.text(fault.at)}: ${fault.what}${recoveries[n]}` : `fault ${n + 1}`, period, fault[period], { ...fault, number: n + 1 }));
   return { title: `Figures of ${source}`, heads: ["Period", "Fault", "Requests", ...CALL_HEADS], rows: [row("", "in all", total), ...faults.flatMap(around)] };
 }

@@ -126,7 +126,9 @@ def test_a_report_leads_with_errors_and_marks_the_containers_of_a_fault(tmp_path
         verdict = page.get_by_role("status").first
         expect(verdict).to_contain_text(re.compile(r"⚠ 4 of \d+ requests failed \(.*%\), p95 200 ms"))
         expect(
-            page.get_by_role("row", name=re.compile(r"during 1 at 1.9 s.* 4 4 100% 0 200 ms 200 ms 200 ms"))
+            page.get_by_role(
+                "row", name=re.compile(r"during fault 1 at 1.9 s.* 4 4 100% 0 200 ms 200 ms 200 ms")
+            )
         ).to_be_visible()
         assert "`" not in page.locator("body").inner_text()
         expect(headline(page)).to_contain_text("fault: traffic is delayed by 200ms between client and web.")

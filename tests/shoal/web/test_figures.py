@@ -105,6 +105,11 @@ def test_a_table_has_every_period_one_unit_in_a_column_and_each_call_where_it_be
     assert [row["there"] for row in (*rows[:2], rows[-2])] == ["0.00004 Mbit/s", "2 Mbit/s", "–"]
 
 
+def test_the_ticks_of_a_log_scale_stand_at_their_values(node_js):
+    program = "const { y, ticks } = logScale(0.002, 1, 138); return ticks.map((tick) => [tick, y(tick)]);"
+    assert evaluate(node_js, "scale", program) == [[0.001, 129], [0.01, 89], [0.1, 49], [1, 9]]
+
+
 def test_saved_plots_are_whole_and_their_numbers_are_safe(node_js):
     source = f'=1+1, "{EVIL}"\x01'
     points = [point(tick / 10, 0.01 if tick < 100 else 2, ok=tick < 190) for tick in range(200)]

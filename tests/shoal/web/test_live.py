@@ -1,6 +1,7 @@
 """A person uses the page of a real cluster."""
 
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -27,6 +28,10 @@ pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 ECHO_REQUEST = """() => shoal.sparksAt === shoal.moment
   && shoal.sparks.drawn.find(({ packet: { value } }) => value.text.includes("echo request") && !value.lost)"""
+HIDE = """hidden => {
+  Object.defineProperty(document, "hidden", { value: hidden, configurable: true }); // headless, nothing hides
+  document.dispatchEvent(new Event("visibilitychange"));
+}"""
 
 
 @pytest.fixture
@@ -158,6 +163,10 @@ def test_terminals_lead_to_docker_and_into_a_container(page: Page, sh: Terminal)
 
 def test_the_address_bar_has_no_secret_and_a_small_screen_keeps_the_headline(page: Page) -> None:
     assert re.fullmatch(r"http://127.0.0.1:\d+/", page.url)
+    with page.expect_popup() as second:
+        page.evaluate("open(location.href, '_blank', 'noopener')")
+    expect(second.value.locator("body")).to_contain_text("`shoal web` prints a new one")
+    second.value.close()
     page.set_viewport_size({"width": 1280, "height": 720})
     page.reload()
     host(page, "node-2").get_by_role("button").first.click()
@@ -182,18 +191,49 @@ def test_a_page_in_the_background_has_no_connection_to_a_node(page: Page, addres
     port = address.split(":")[2].partition("/")[0]
     (server,) = set(re.findall(r"pid=\d+,", sh(f"ss -Hltnp sport = :{port}")))
     connections = f"ss -Htnp state established 'sport != :{port}'"
-    hide = "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: true});"
-    hide += "document.dispatchEvent(new Event('visibilitychange')); }"  # headless, it hides nothing
     page.get_by_role("button", name=re.compile("^app ")).click()
     assert server in sh(connections)
-    page.evaluate(hide, True)
+    page.evaluate(HIDE, True)
     wait_until(lambda: server not in sh(connections))
     sh("shoal chaos loss 100% --on node-3; fails on node-3 exec probe ping -c 1 -W 1 db; shoal chaos heal")
     sh("docker create --name meanwhile alpine")
-    page.evaluate(hide, False)
+    page.evaluate(HIDE, False)
     expect(host(page, "node-1")).to_contain_text("meanwhile")
     since = "shoal.journal.between('drops', shoal.journal.spans('unseen').at(-1).from, Infinity)"
     assert "underlay_fault" not in str(page.evaluate(since)), "old drops are not reported"
+
+
+@pytest.mark.release
+def test_faults_keep_their_true_times_while_the_tab_is_hidden(page: Page, sh: Terminal) -> None:
+    def timed(command: str) -> tuple[float, float]:
+        began = time.time()
+        sh(command)
+        return began - 0.05, time.time() + 0.05
+
+    page.evaluate(HIDE, True)
+    delayed, healed = timed("shoal chaos delay 5ms --for 300s"), timed("shoal chaos heal")
+    frozen = timed("shoal pause node-2")
+    try:
+        time.sleep(1)
+        page.evaluate(HIDE, False)
+        expect(headline(page)).to_contain_text("node-2 is frozen")
+    finally:
+        sh("shoal resume node-2")
+    faults, absent = (
+        page.evaluate("kind => shoal.journal.spans(kind)", kind) for kind in ("fault", "absent")
+    )
+    delay = next(
+        span for span in faults if "5ms" in span["value"]["text"] and span["value"]["node"] == "node-1"
+    )
+    for (least, most), at in (
+        (delayed, delay["from"]),
+        (healed, delay["until"]),
+        (frozen, absent[-1]["from"]),
+    ):
+        assert least <= at <= most
+    expect(page.get_by_role("list", name="Events")).to_contain_text(
+        "A fault begins: node-1, node-2 and node-3"
+    )
 
 
 def test_a_read_only_page_changes_nothing(address: str, sh: Terminal) -> None:
@@ -224,5 +264,5 @@ def test_a_fault_from_before_is_no_event_and_a_restart_ends_it(address: str, sh:
         expect(page.get_by_role("main")).not_to_contain_text("A fault begins")
         host(page, "node-2").get_by_role("button").first.click()
         run(page, "Restart")
-        expect(page.get_by_role("list", name="Events")).to_contain_text("A fault ends on node-2")
+        expect(page.get_by_role("list", name="Events")).to_contain_text("A fault ends: node-2")
         expect(host(page, "node-2")).to_contain_text("alive")
