@@ -21,9 +21,13 @@ from shoal.runs.log import RunLog
 from shoal.runs.workload.clients import WorkloadRunner
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import StepResult
+from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, TrafficEntry, TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.results.workload_samples import samples_of_workload
 from shoal.scenario.schema.model import ExecStep
 from shoal.scenario.schema.values import Seconds
+lazy from shoal.scenario.results.measurement import Source, measure
+lazy from shoal.scenario.results.requests import Requests
 
 
 class ScriptActivityTracker:
@@ -142,6 +146,19 @@ class ScriptActivityTracker:
         if result.verdict.findings:
             self._unread[workload] = result
         return result, works_again
+
+    async def measure_workload(self, result: WorkloadResult) -> TrafficResult | None:
+        """Return the figures of a finished workload; None if its clients have made no operation."""
+        position, samples = result.traffic or 0, samples_of_workload(result)
+        if not (requests := Requests.of(samples, position, result.ended)):
+            return None
+        faults = [
+            fault
+            for fault in await self._faults()
+            if fault.at < result.ended and (fault.ended is None or fault.ended > result.began)
+        ]
+        timing = VIRTUAL_TIME if self._automatic.testbed.has_virtual_time else REAL_TIME
+        return measure(Source(position, TrafficEntry(name=result.name), samples, requests), faults, timing)
 
     def mark_findings_read(self, workload: WorkloadRunner) -> None:
         """Record that the script has read a workload's failure, so that it no longer fails the run."""

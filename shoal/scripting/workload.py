@@ -8,8 +8,9 @@ from typing import Any
 
 from msgspec import structs
 
-from shoal.judge.verdict import Verdict
+from shoal.judge.verdict import Undecided, Verdict
 from shoal.runs.workload.clients import WorkloadRunner as Clients
+from shoal.scenario.results.traffic_figures import TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import HealStep
 from shoal.scenario.schema.values import Seconds
@@ -77,6 +78,19 @@ class Workload:
             vars(failed)["on_read"] = self._mark_failure_as_read
             self._handed_out = weakref.ref(failed)
         return failed
+
+    def figures(self) -> TrafficResult:
+        """Return the rate, the percentiles and the time to recover, as in ``figures().total.p99_s``.
+
+        Call it after ``finish``, inside the swarm's `with` block. Raises ValueError before ``finish``, and
+        Undecided if the clients have made no operation.
+        """
+        if self._result is None:
+            raise ValueError("a workload has its figures at its end: call finish() first")
+        figures = self._session.wait_for(self._session.run.script.measure_workload(self._result))
+        if figures is None:
+            raise Undecided(f"{self._result.name} has made no operation: let it run longer")
+        return figures
 
     def _mark_failure_as_read(self) -> None:
         UNREAD.pop(self, None)

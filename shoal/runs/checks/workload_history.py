@@ -71,6 +71,11 @@ def judge_workload(
     if confirmed:
         sentence = append_longest_outages(sentence, outages)
     notes = list(recording.notes)
+    if recording.unsent:
+        unsent, clients = counted(len(recording.unsent), "operation"), counted(spec.client_count, "client")
+        notes.append(
+            f"{unsent} found none of the {clients} free within {spec.timeout_s:g} s, and stayed unsent"
+        )
     notes += [f"{name} was down, and did no final read" for name in basis.down]
     result = WorkloadResult(
         name=recording.name,

@@ -97,7 +97,7 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-class UnsentOperation(NamedTuple):
+class UnsentOperation(msgspec.Struct, frozen=True):
     """An operation that `rate` has asked for, and for which no client was free in time."""
 
     due: float
@@ -264,7 +264,11 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
         """Return the workload's result as the dict that the `--json` option prints."""
         short = (
             msgspec.structs.replace(
-                operation, began=round(operation.began, 6), ended=round(operation.ended, 6), values=None
+                operation,
+                due=None if operation.due is None else round(operation.due, 6),
+                began=round(operation.began, 6),
+                ended=round(operation.ended, 6),
+                values=None,
             )
             for operation in self.operations
         )

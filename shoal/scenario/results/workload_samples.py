@@ -43,18 +43,18 @@ def _samples(workload: RecordedWorkload) -> Iterator[Sample]:
     for operation in workload.operations:
         if operation.phase == "run" and not operation.is_standby:
             yield _sample_of(operation, traffic, workload.targets)
-    for due, ended, wait_s in workload.unsent:
-        took_s = round(ended - due, 9)
-        is_own = wait_s > took_s / 2
+    for unsent in workload.unsent:
+        took_s = round(unsent.ended - unsent.due, 9)
+        is_own = unsent.wait_s > took_s / 2
         yield Sample(
             traffic=traffic,
-            at=due,
+            at=unsent.due,
             took_s=took_s,
             ok=False,
             said="Shoal was too late to send it" if is_own else "no client was free to send it",
             cause=UNSENT,
             is_unknown=is_own,
-            wait_s=wait_s,
+            wait_s=unsent.wait_s,
         )
 
 

@@ -56,6 +56,7 @@ def test_an_operation_that_is_unsent_at_its_timeout_is_an_error_and_not_in_the_h
     assert result.verdict, result.sentence
     assert len(samples) == 101
     assert len(unsent) > 20
+    assert f"{len(unsent)} operations found none of the 2 clients free" in result.notes[0]
     assert {(sample.ok, sample.took_s, sample.is_unknown) for sample in unsent} == {(False, 0.5, False)}
     assert sum(operation.phase == "run" for operation in result.operations) == 101 - len(unsent)
 
@@ -177,6 +178,9 @@ def test_a_script_has_the_same_keys():
             load = swarm.workload("set", [app], to=servers, rate=10, latency={"p95": "5ms"}, **OWN)
             swarm.sleep(2)
             assert {operation.target for operation in load.finish().operations} == {*SERVERS}
+            figures = load.figures().total
+            if (figures.p50_s, figures.rate_per_s) != pytest.approx((0.02, 10), rel=0.1):
+                pytest.fail(str(figures))
 
     with pytest.raises(AssertionError, match=r"p95 of 2\d requests is .* the limit is 5 ms"):
         script()
