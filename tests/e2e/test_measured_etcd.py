@@ -17,7 +17,8 @@ EXAMPLES = Path(__file__).parents[2] / "examples/measure"
 
 
 def rows_of(example, folder, *options):
-    assert len((file := EXAMPLES / example).read_text().splitlines()) <= 30
+    file = EXAMPLES / example
+    assert len(file.read_text().splitlines()) <= 30
     command = [warm_shoal(), "sim", file, "--guest", "--keep", folder / "results", *options]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
