@@ -4,7 +4,7 @@ import msgspec
 
 NOTICEABLE_S = 0.0005
 """A process always wakes a little late. Without this floor, every short delay would count as inexact."""
-NOTICEABLE_FRACTION = 0.01
+NOTICEABLE_FRACTION = 0.05
 """Lateness changes a user's figures if its mean exceeds both NOTICEABLE_S and this part of the mean delay."""
 SAMPLE_MIN = 10
 """Fewer packets, such as those of ARP, show only that a process was once woken late."""

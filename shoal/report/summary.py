@@ -12,14 +12,15 @@ from shoal.report import sequence_diagram
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import FAULTS_SHOWN, describe_outcomes, table_lines
+from shoal.runs.checks.distorted_figures import REMEDY as DISTORTION_REMEDY
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
-from shoal.scenario.results.guest_run import NO_LATENCIES
+from shoal.scenario.results.guest_run import COMPUTING_IS_FREE
 from shoal.scenario.results.outcomes import outcome_summary_lines
 from shoal.scenario.results.printed_figures import format_figure
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, ServiceResult
-from shoal.scenario.results.traffic_figures import VIRTUAL_TIME, VIRTUAL_TIME_NOTE, format_rate
+from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, VIRTUAL_TIME_NOTE, format_rate
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.rules import describe_rule
@@ -98,8 +99,9 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
     yield from _traffic_lines(scenario, result)
     yield from (f"{name} = {format_figure(value)}" for name, value in result.figures.items())
-    if (result.traffic or result.figures) and result.timing == VIRTUAL_TIME:
-        yield f"measured {VIRTUAL_TIME_NOTE}"
+    if (result.traffic or result.figures) and result.timing != REAL_TIME:
+        yield f"measured {VIRTUAL_TIME_NOTE}{result.timing.removeprefix(VIRTUAL_TIME)}"
+    yield from _distortion_lines(result)
     yield from map(describe_service_outages, result.services)
     yield from _watch_history_lines(result)
     for both in result.rivals[:OUTAGES_SHOWN]:
@@ -112,14 +114,14 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     if result.passed:
         yield from (f"rule held: {describe_rule(rule)}" for rule in scenario.judge)
     yield from _swarm_health_lines(scenario, result)
-    causes = "\n".join(result.undecided[:REASONS_SHOWN])
+    causes = "\n".join([*result.undecided[:REASONS_SHOWN], *result.distortions])
     troubles = [trouble for trouble in result.troubles if trouble not in causes]
     yield from troubles[:OUTAGES_SHOWN]
     if more := troubles[OUTAGES_SHOWN:]:
         yield f"and {len(more):,} more such delays: --json has all"
     yield from engine_choice_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
-        yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
+        yield from filter(None, (COMPUTING_IS_FREE, result.guest.warning, result.guest.confirmation))
 
 
 def _traffic_lines(scenario: Scenario, result: Result) -> Iterator[str]:
@@ -136,6 +138,14 @@ def _traffic_lines(scenario: Scenario, result: Result) -> Iterator[str]:
             pace = f"at {format_rate(spec.rate_per_s)}" if spec.rate_per_s else f"every {span(spec.every_s)}"
             yield f"{traffic.name} {pace}: {describe_outcomes(traffic)}"
             yield from table_lines(traffic)
+
+
+def _distortion_lines(result: Result) -> Iterator[str]:
+    if result.distortions:
+        yield f"The figures are distorted: {DISTORTION_REMEDY}"
+        yield from (f"  {sentence}" for sentence in result.distortions[:OUTAGES_SHOWN])
+    if more := result.distortions[OUTAGES_SHOWN:]:
+        yield f"  and {len(more):,} more: --json has all"
 
 
 def engine_choice_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:

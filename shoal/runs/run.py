@@ -17,7 +17,9 @@ from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.runs.background import BackgroundStepRunner
 from shoal.runs.checks.automatic.observer import ProgramObserver
+from shoal.runs.checks.computing import measure_computing_for, with_doubts_from_computing
 from shoal.runs.checks.convergence import SwarmRecoveryCheck
+from shoal.runs.checks.distorted_figures import with_distortions
 from shoal.runs.checks.durability import DurabilityDoubts
 from shoal.runs.checks.expectations import count_drops
 from shoal.runs.checks.invariants.catalogue import create_invariants
@@ -186,7 +188,7 @@ class Run:
         scenario, testbed = self.scenario, self.testbed
         if shares_cluster:
             await self.docker.discover_containers()
-        await self.lateness.start()
+        await self.lateness.start(self.tasks)
         first = await testbed.take_swarm_snapshot()
         self._services.record_snapshot(first)
         self.executor.expectations.drops_before = count_drops(first)
@@ -231,6 +233,7 @@ class Run:
         self.parties.tests_programs |= has_user_programs_under_test(part)
         if part.compose and records_outages:
             await self._project.start_polling(self.tasks)
+        measure_computing_for(part, self.testbed)
         is_paced = self.testbed.has_virtual_time and not is_scripted
         for number, spec in enumerate(part.traffic, len(old.traffic)):
             settle = old.settle if spec.settle is None else spec.settle
@@ -284,6 +287,7 @@ class Run:
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
         self.durability.add_step(step)
+        measure_computing_for(only_step, self.testbed)
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
         report_step_start(self.log, step, self.faults.active_faults())
         try:
@@ -407,9 +411,12 @@ class Run:
             figures=dict(self.executor.commands.figures),
             faults=effects,
             story=tuple(log.story),
-            notes=(*result.notes, *self.lateness.notes),
             delays=self.lateness.totals if self.lateness.totals.delivered else None,
         )
+        if testbed.has_virtual_time:
+            result = with_doubts_from_computing(result, evidence, testbed)
+        else:
+            result = with_distortions(result, evidence, self.lateness.own_delays(self.parties.slowdowns))
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
 
     def _on_invariant_violated(self, broken: Finding) -> None:

@@ -234,11 +234,14 @@ class Experiment:
                     written, message = message, machine.receive_message()
                 if not isinstance(message, Played):
                     raise GuestExitedEarly("the guest has sent no result: report it")
+                computing = machine.computing
         except GuestExitedEarly as error:
             result = Result(title=scenario.title, world=WORLD, seed=seed)
             return result.with_further_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         result = result_of(message, inputs, self._boot).with_files(files)
+        if computing is not None:  # after the replay id, which CPU time must not change
+            result = result.with_outcomes([*result.checks, *computing.log.doubts_about(message.time_limits)])
         notes = (*self._prepared.notes, *result.notes, *self._keep_files(result, written))
         result = structs.replace(result, notes=notes, has_random_latencies=draws_latencies(scenario, seed))
         self._last = result, message

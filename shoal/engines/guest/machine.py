@@ -15,15 +15,18 @@ from typing import IO, cast
 
 import msgspec
 
+from shoal.engines.guest.computing import GuestComputingMeter
 from shoal.engines.guest.kernel.build import CachedKernel
 from shoal.engines.guest.messages import (
     LENGTH,
     MARK,
     UNPACKING_DATE,
+    Data,
     Deployed,
     Play,
     Reply,
     Request,
+    Tick,
     Unplayable,
     encode_frame,
 )
@@ -111,6 +114,8 @@ class GuestMachine:
         """
         self._boot, self.takes_snapshot = boot, takes_snapshot
         self.is_running = False
+        self.computing: GuestComputingMeter | None = None
+        """Has the CPU time of the programs of the latest run, if that has a limit on latency."""
         self.message_bytes_max = MESSAGE_BYTES_MAX
         self._cancelled = cancelled or threading.Event()
         self._left_s = self._left_for_branch_s = float(resource_limit_from_environment(SECONDS))
@@ -192,6 +197,7 @@ class GuestMachine:
         With ``stalls``, the seed delays the containers' threads at random, which are the guest's latencies.
         """
         stall_us = _max_thread_stall_us(request.seed) if stalls else 0
+        self.computing = None
         self._cancelled, self._left_s = cancelled or threading.Event(), self._left_for_branch_s
         self._unsent += _ORDER.pack(self.takes_snapshot, request.seed, stall_us)
         self.queue_message(request)
@@ -208,20 +214,32 @@ class GuestMachine:
         Raises GuestExitedEarly if the guest ends first, and Unsupported if the guest reports that it cannot
         carry out the request.
         """
-        while (frame := self._pop_received_message()) is None:
-            self._poll_pipes()
-        try:
-            message = cast(Reply, msgspec.msgpack.decode(frame, type=prepared(Reply)))
-        except (msgspec.DecodeError, RecursionError) as error:
-            raise GuestExitedEarly(
-                f"the guest has sent what Shoal cannot read ({error}): report it"
-            ) from None
+        while isinstance(message := self._receive_any_message(), Tick):
+            self._answer_tick(message)
         if isinstance(message, Unplayable):
             raise Unsupported(message.reason)
         if isinstance(message, Deployed):  # the deploy counts for each branch, as for a run from boot
             self._left_for_branch_s = self._left_s
             return self.receive_message()
         return message
+
+    def _receive_any_message(self) -> Reply:
+        while (frame := self._pop_received_message()) is None:
+            self._poll_pipes()
+        try:
+            return cast(Reply, msgspec.msgpack.decode(frame, type=prepared(Reply)))
+        except (msgspec.DecodeError, RecursionError) as error:
+            raise GuestExitedEarly(
+                f"the guest has sent what Shoal cannot read ({error}): report it"
+            ) from None
+
+    def _answer_tick(self, tick: Tick) -> None:
+        assert self._launcher is not None
+        if self.computing is None:
+            self.computing = GuestComputingMeter(self._launcher.pid, tick.at)
+        else:
+            self.computing.end_period(tick.at)
+        self.queue_message(Data(b""))
 
     def _pop_received_message(self) -> bytes | None:
         received = self._received

@@ -9,6 +9,7 @@ from shoal.report.data_folders import FolderCopy
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.run_files import Kind
 from shoal.scenario.schema.variant import FaultSelection
+from shoal.testbed.computing import TimeLimit
 from shoal.testbed.transcript import ContainerOutput
 from shoal.web.journal import Record
 
@@ -110,6 +111,12 @@ class Reached(Message, frozen=True):
     operations: int
 
 
+class Tick(Message, frozen=True):
+    """Asks the host to read the programs' CPU time. The guest stands still until it gets an empty Data."""
+
+    at: float
+
+
 class Said(Message, frozen=True):
     """A message from the guest with a line of progress output for the user.
 
@@ -169,6 +176,8 @@ class Played(Message, frozen=True):
     copies: tuple[FolderCopy, ...] = ()
     passwords: tuple[tuple[str, str], ...] = ()
     """The names and values of the passwords that were found in containers, for the host to mask."""
+    time_limits: tuple[TimeLimit, ...] = ()
+    """The limits that the result has kept. Only the host knows whether computing could break them."""
 
 
 class WrittenFiles(Message, frozen=True):
@@ -206,7 +215,7 @@ class Command(Message, frozen=True):
 
 
 Request = Deploy | Play | Unpack | Command | Serve | Data
-Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped | WrittenFiles | FileFollows
+Reply = Data | Said | Reached | Tick | Deployed | Unplayable | Played | Stopped | WrittenFiles | FileFollows
 
 
 def encode_frame(message: Message) -> bytes:

@@ -15,7 +15,7 @@ from types import TracebackType
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.hosts.host import freeze_together, open_hosts
-from shoal.cluster.live import idle_nodes
+from shoal.cluster.live import cpu_use, idle_nodes
 from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
 from shoal.docker.api import attached, execs, tunnels
 from shoal.docker.api.client import EngineClient
@@ -95,7 +95,7 @@ class LiveTestbed:
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
         self._faults = {node: self._new_fault_tracker(node) for node in self._clients}
-        self.is_node_idle = idle_nodes.IdleNodeCheck(cluster)
+        self.is_node_idle, self.cpu = idle_nodes.IdleNodeCheck(cluster), cpu_use.ClusterCpuReader(cluster)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.hosts, is_timed=times_output)
         self._disks = LiveDiskFaultInjector(self.hosts, self)

@@ -2,7 +2,7 @@
 
 import socket
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from shoal.engines.simulator.data_folders import SimulatedDataFolders, data_loss_of
@@ -24,11 +24,13 @@ from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import Unavailable
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.gaps import GapLog
+from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.model import DiskStep
 from shoal.testbed.channel import ExecStreams
 from shoal.testbed.command_output import CommandOutput
+from shoal.testbed.computing import TimeLimit
 from shoal.testbed.exchanges import NodeRequestRecord
 from shoal.testbed.interface import (
     DataFolderFaultInjector,
@@ -96,6 +98,12 @@ class SimulatedTestbed(WorldListener):
 
     async def read_delays(self, node: str) -> DelayTotals | None:
         return None  # the simulator's time waits for every packet
+
+    def measure_computing(self, limit_s: float) -> None:
+        self._world.computing.now = self.now
+
+    def doubts_from_computing(self, limits: Sequence[TimeLimit]) -> Iterable[CheckOutcome]:
+        return self._world.computing.doubts_about(limits)
 
     async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
         return

@@ -38,6 +38,7 @@ from shoal.node.interfaces import NullPluginTransport, NullPortPublisher, Plugin
 from shoal.node.model.mount import MountPoint
 from shoal.node.tasks import exception_event_fields
 from shoal.node.topology import Topology
+from shoal.testbed.computing import ComputingLog
 from shoal.testbed.exchanges import OWN, SWARM, NodeRequestRecord
 
 LARGE = 40
@@ -134,6 +135,7 @@ class World:
         self.timing = timing or Timing()
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
+        self.computing = ComputingLog()
         self.stub_gaps = MissingStubFeatureTracker(self.log.gaps)
         loop.set_exception_handler(partial(_log_unhandled_exception, self.log))
         self.transport = Transport(self.clock, rng_for_component(seed, "fabric"), self.timing.transport)
@@ -238,6 +240,7 @@ class World:
         with_python = partial(
             VirtualTimeRuntime,
             disk=host.disk,
+            computing=self.computing,
             python=host.config.python,
             aborted=report_abort,
             bind_source=host.bind_source,

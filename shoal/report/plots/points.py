@@ -10,7 +10,7 @@ from shoal.report.tables import Row
 from shoal.report.tables.rows import clean_text
 from shoal.report.tables.varied import Varied, number_columns
 from shoal.scenario.results import columns
-from shoal.scenario.results.traffic_figures import VIRTUAL_TIME
+from shoal.scenario.results.traffic_figures import REAL_TIME
 
 type Values = tuple[str, ...]
 """A point: one value for each varied name."""
@@ -62,7 +62,7 @@ class SweepFigures:
     def _add(self, row: Row) -> None:
         point = self.point_of(row)
         self.verdicts[str(row["verdict"])] += 1
-        self.is_virtual |= row["timing"] == VIRTUAL_TIME
+        self.is_virtual |= row["timing"] not in (None, REAL_TIME)
         self._has_traffic |= row["recovery_state"] is not None
         self.sound[point] += not row["distorted"]
         if row["distorted"]:

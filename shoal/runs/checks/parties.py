@@ -6,7 +6,6 @@ becomes a reason why the run is undecided.
 
 import dataclasses
 import math
-import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 
 from msgspec.structs import replace
@@ -27,9 +26,6 @@ SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
 SWARM_PARTS = ("tables", "names", "containers")
 """The causes of that finding. They distinguish it from a finding about a container that is named "end"."""
-
-_MEASURES_SPEED = re.compile(r"throughput|p[\d.]+")
-"""The causes of findings about a rate, or about a percentile of latencies."""
 
 
 def _may_explain_finding_at(trouble: InfrastructureSlowdown, at: float, *, is_history: bool) -> bool:
@@ -174,7 +170,7 @@ class FailureCauseClassifier:
         is_timeless = is_history and finding.kind != "recovery" and finding.cause != STAY_APART
         if not is_certain and (trouble := self.slowdown_that_explains(finding.at, is_history=is_timeless)):
             return discount(finding, f"{trouble}: {trouble.remedy}")
-        if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
+        if finding.cause == "throughput" and (lateness := self.describe_lateness()):
             return discount(finding, lateness)
         if excused := excuse(self.gaps(), finding):
             return excused

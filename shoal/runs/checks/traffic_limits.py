@@ -47,7 +47,7 @@ def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckO
     for done in run.traffic.finished:
         if done.spec.model and done.spec.name == outcome.subject:
             samples = [*samples, *done.samples]
-    allowed = min((_allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
+    allowed = min((allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
     if not run.scenario.accept:  # one finding is enough then
         allowed = math.inf
     verdict = replace(outcome.verdict, findings=())
@@ -61,7 +61,8 @@ def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckO
     return structs.replace(outcome, verdict=verdict)
 
 
-def _allowed_failures(limit: int | str | None, sent: int) -> float:
+def allowed_failures(limit: int | str | None, sent: int) -> float:
+    """Return how many of the requests may fail, by the value of `may_lose`."""
     if isinstance(limit, str):
         return math.floor(Fraction(limit.removesuffix("%").strip()) * sent / 100)
     return math.inf if limit is None else limit

@@ -1,13 +1,15 @@
-"""Finds out how late Shoal has delivered the packets that links and faults delayed during a run."""
+"""Finds out how late Shoal was in a run: with the packets that links and faults delayed, and otherwise."""
 
 import asyncio
 
 from shoal.node.model.delays import DelayTotals
+from shoal.node.tasks import TaskScope
+from shoal.runs.observers.processors import ProcessorObserver
+from shoal.runs.observers.slowdowns import SlowdownLog
+from shoal.scenario.results.own_delays import OwnDelays, Period
 from shoal.scenario.schema.fault_steps import BandwidthStep, DelayStep, ReorderStep, SlowNodeStep
 from shoal.scenario.schema.step import Step
 from shoal.testbed.interface import Testbed
-
-REMEDY = "use fewer hosts or less traffic, free some cores, or play it on virtual time"
 
 
 class LatenessObserver:
@@ -18,9 +20,12 @@ class LatenessObserver:
         self.totals = DelayTotals()
         self._last: dict[str, DelayTotals] = {}
         self._has_delays = False
+        self.processors = ProcessorObserver(testbed, lambda: self._has_delays)
 
-    async def start(self) -> None:
-        """Begin to count, if the cluster has links."""
+    async def start(self, tasks: TaskScope) -> None:
+        """Begin to watch the processors, and to count if the cluster has links."""
+        if not self._testbed.has_virtual_time:
+            tasks.start(self.processors.run(), "processors")
         if self._testbed.topology is not None:
             await self._begin_counting()
 
@@ -57,8 +62,7 @@ class LatenessObserver:
         """Return the amount of lateness in a sentence; "" if it does not change the run's figures."""
         return self.totals.describe_lateness()
 
-    @property
-    def notes(self) -> tuple[str, ...]:
-        """A note with the amount of lateness, if it changes the run's figures."""
-        lateness = self.describe()
-        return (f"{lateness}. For exact times, {REMEDY}",) if lateness else ()
+    def own_delays(self, slowdowns: SlowdownLog) -> OwnDelays:
+        """Return all facts on the delays that were not part of the scenario."""
+        stalls = [Period(slow.began, slow.ended, str(slow)) for slow in slowdowns.periods if slow.is_stall]
+        return OwnDelays(self.totals, stalls, self.processors.busy, self.processors.saturated)

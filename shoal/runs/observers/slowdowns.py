@@ -19,6 +19,8 @@ class InfrastructureSlowdown:
     """Whether it acted like an unplanned fault, which can explain any later finding, and not like a delay."""
     is_load: bool = False
     """Whether the machine was only slow, and nothing stood still."""
+    is_stall: bool = False
+    """Whether a host, or the run itself, stood still."""
 
     def __str__(self) -> str:
         if round(self.began, 1) == round(self.ended, 1):
@@ -44,6 +46,7 @@ class SlowdownLog:
         last = self.periods[-1]
         last.ended, last.is_fault = trouble.ended, last.is_fault or trouble.is_fault
         last.is_load &= trouble.is_load
+        last.is_stall |= trouble.is_stall
         return last
 
     def has_any_since(self, since: float) -> bool:

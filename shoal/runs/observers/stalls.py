@@ -125,8 +125,9 @@ class StallDetector:
             if not any(trouble.what == what for trouble in self._slowdowns.periods):
                 self._say(what)
             began = now - for_s - self._tick_s
+            is_load = what is BUSY_TEXT
             self._open[what] = self._slowdowns.record(
-                InfrastructureSlowdown(began, now, what, LESS_LOAD, is_load=what is BUSY_TEXT)
+                InfrastructureSlowdown(began, now, what, LESS_LOAD, is_load=is_load, is_stall=not is_load)
             )
         self._open[what].ended = now
         return self._open[what]
@@ -143,6 +144,6 @@ class StallDetector:
         for node in sorted(gone.intersection(self._docker.living).difference(lapses)):
             what, began = f"{node} lost its lease without a fault", snapshot.at - snapshot.lease_s
             lapses[node] = self._slowdowns.record(
-                InfrastructureSlowdown(began, snapshot.at, what, LESS_LOAD, is_fault=True)
+                InfrastructureSlowdown(began, snapshot.at, what, LESS_LOAD, is_fault=True, is_stall=True)
             )
             self._say(what)

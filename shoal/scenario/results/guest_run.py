@@ -21,7 +21,7 @@ ID = re.compile(
     r"-([0-9a-f]{8})([01])([0-9a-f]{8})([0-9a-f]{8})"
 )
 """The fields of ReplayId."""
-NO_LATENCIES = "computing takes no time in the guest kernel, so latencies and rates mean nothing"
+COMPUTING_IS_FREE = "computing takes no time in the guest kernel, so times show only the network and waits"
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,7 +19,13 @@ from shoal.scenario.results.run_files import RunFile, outcomes_of_losses
 from shoal.scenario.results.samples import Sample as Sample
 from shoal.scenario.results.samples import Samples
 from shoal.scenario.results.survey import Survey
-from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, TrafficEntry, TrafficResult
+from shoal.scenario.results.traffic_figures import (
+    RANDOM_LATENCIES,
+    REAL_TIME,
+    VIRTUAL_TIME,
+    TrafficEntry,
+    TrafficResult,
+)
 from shoal.scenario.results.workload_result import WorkloadResult
 lazy from shoal.scenario.results.measurement import Source, measure, sources_of
 
@@ -256,7 +262,9 @@ class Result(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     @property
     def timing(self) -> str:
         """Whether the times are real or virtual, and what that means for them."""
-        return REAL_TIME if self.world == "live" else VIRTUAL_TIME
+        if self.world == "live":
+            return REAL_TIME
+        return VIRTUAL_TIME + RANDOM_LATENCIES if self.has_random_latencies else VIRTUAL_TIME
 
     def sources(self) -> Iterator[Source]:
         """Yield the requests of each entry of `traffic` that has sent any."""

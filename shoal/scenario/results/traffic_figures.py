@@ -9,6 +9,8 @@ import msgspec
 REAL_TIME, VIRTUAL_TIME = "real", "virtual: computing is not counted"
 """How a run was timed, as JSON and CSV say it."""
 VIRTUAL_TIME_NOTE = "on virtual time: computing is not counted"
+RANDOM_LATENCIES = ", and the seed has added random latencies"
+"""What follows each of the two for a seed of a search."""
 
 type RecoveryState = Literal["recovered", "undisturbed", "not recovered", "no requests", "no fault"]
 

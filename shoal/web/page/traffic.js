@@ -7,10 +7,12 @@ import { trafficSheet } from "./sheets.js";
 import { groupedBy } from "./swarm.js";
 
 const VIRTUAL = "These figures are from virtual time, which does not count computing.";
+const RANDOM = "The seed has added random latencies, as in a search.";
 
 /** Returns the `view` of curves.js for figures of a run or a cluster. */
 export function viewOf({ timing }, axis, source, notes = []) {
-  return { axis, source, timing, notes: [...notes, ...(timing === "real" ? [] : [VIRTUAL])] };
+  const warnings = [...(timing === "real" ? [] : [VIRTUAL]), ...(timing?.endsWith("random latencies") ? [RANDOM] : [])];
+  return { axis, source, timing, notes: [...notes, ...warnings] };
 }
 
 /** Returns the points of a run's plot, each with the number of requests for which it stands, and a note if they are thinned. */

@@ -17,6 +17,7 @@ from shoal.docker.deployment.tracker import DockerClient
 from shoal.engines.guest.inside.device import GuestToHostConnection
 from shoal.engines.guest.inside.layers import install_image_layers
 from shoal.engines.guest.inside.testbed import GuestTestbed
+from shoal.engines.guest.inside.ticks import ComputingTicker
 from shoal.engines.guest.inside.written_files import MountWatcher
 from shoal.engines.guest.messages import (
     Command,
@@ -132,6 +133,7 @@ async def _deploy_and_play(
     device: GuestToHostConnection, asked: Deploy, deployed: Scenario, name: str
 ) -> None:
     testbed = GuestTestbed(name, observes=asked.observes_packets, times_output=asked.times_output)
+    testbed.ticker = ticker = ComputingTicker(device, testbed.now)
     stop, recording = _DebugPromptServer(device, testbed, name), RunRecording(keeps_output=True)
     project = DeployableComposeProject.from_compose_model(asked.model, deployed) if asked.model else None
 
@@ -173,6 +175,7 @@ async def _deploy_and_play(
             stop.missing_kernel_features(),
             tuple(recording.copies),
             tuple(deployment.docker.found_passwords.items()),
+            ticker.limits,
         )
         for message in messages_for(files):
             device.send(message)

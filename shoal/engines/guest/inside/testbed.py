@@ -12,9 +12,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from shoal.docker.api import attached, system
+from shoal.engines.guest.inside.ticks import ComputingTicker
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest
+from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.schema.model import ExpectStep, LifecycleStep, Scenario
+from shoal.testbed.computing import TimeLimit
 
 QUIET_S_MIN, QUIET_S_MAX = 2.0, 30.0
 """The time between polls of a quiet node. Its counters and its store view change without any event."""
@@ -77,8 +80,19 @@ class GuestTestbed(LiveTestbed):
 
     def __init__(self, name: str, *, observes: bool, times_output: bool, follows: bool = True) -> None:
         super().__init__(name, observes=observes, follows=follows, is_new=True, times_output=times_output)
+        self.ticker: ComputingTicker | None = None
+        """None in a lab, whose marks must not depend on the speed of the machine."""
         self._output.open_clients = self.reachable_node_clients
         self._events = {node: _NodeEventWatcher(config.socket_path) for node, config in self.configs.items()}
+
+    def measure_computing(self, limit_s: float) -> None:
+        if self.ticker is not None:
+            self.ticker.start(limit_s)
+
+    def doubts_from_computing(self, limits: Sequence[TimeLimit]) -> Sequence[CheckOutcome]:
+        if self.ticker is not None:
+            self.ticker.finish(limits)
+        return ()  # the host adds them
 
     def choose_packet_batches(self, scenario: Scenario) -> float:
         """Return how long nodes may collect packets before they report them; 0 for the usual short time.

@@ -25,9 +25,11 @@ from shoal.engines.simulator.kernel.inodes import VirtualInodeTable
 from shoal.engines.simulator.kernel.output_forwarder import OutputForwarder
 from shoal.engines.simulator.kernel.sleeper import InterruptibleSleeper
 from shoal.engines.simulator.kernel.socket_calls import CallHandler, SocketCallHandlers
+from shoal.engines.simulator.kernel.stopwatch import ComputingStopwatch
 from shoal.node.programs.files import InMemoryFileSystem
 from shoal.node.programs.process import Process
 from shoal.node.programs.resolve import NameNotResolved, resolve_host_name, reverse_lookup
+from shoal.testbed.computing import ComputingLog
 
 SEGFAULT_CODE = 139
 BUSY_MESSAGES_MAX = 100_000
@@ -62,6 +64,7 @@ class SyscallServer:
     _disk_fault: Callable[[], DiskFault] = lambda: HEALTHY
     _goes_on: Callable[[Literal["line", "write"]], bool] = lambda _: True
     _data_folders: DataFolderWatch = field(default_factory=DataFolderWatch)
+    _computing: ComputingLog = field(default_factory=ComputingLog)
 
     def __post_init__(self) -> None:
         self.aborted = ""
@@ -70,6 +73,7 @@ class SyscallServer:
         self._sleeper = InterruptibleSleeper(self._process.clock)
         self._channels = IoChannelTable(self._sleeper.wake)
         self._signals: list[int] = []
+        self._stopwatch = ComputingStopwatch(self._running, self._computing)
         self.stdin = self._channels.add(0, StdinChannel(self._channels.make_readiness_callback(0)))
         self._tasks: set[asyncio.Task[None]] = set()
         self._busy_since, self._busy_messages, self._busy_bytes = -1.0, 0, 0
@@ -123,6 +127,7 @@ class SyscallServer:
                 return self._abort_program(hang.describe_hang(self._running))
             except ConnectionResetError:
                 size = 0
+            self._stopwatch.stop()
             if not size:
                 self._streams.forward_unsent_output()
                 self.aborted = "its process has died, from a crash in C code or at its memory limit"
@@ -171,6 +176,7 @@ class SyscallServer:
                 signals,
                 self._disk_fault().error,
             )
+            self._stopwatch.start()
             try:
                 connection.send(marshal.dumps(answer))
             except BlockingIOError:

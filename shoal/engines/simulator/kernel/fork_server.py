@@ -114,11 +114,11 @@ class ProgramProcess:
 
     def signal_group(self, number: int) -> None:
         """Send a real signal to the process group. Does nothing if the process has exited."""
-        if (pid := self._read_pid()) > 0:
+        if (pid := self.read_pid()) > 0:
             with suppress(ProcessLookupError):
                 os.killpg(pid, number)
 
-    def _read_pid(self) -> int:
+    def read_pid(self) -> int:
         """Return the id of the process, or -1 if it has exited."""
         return int(Path(f"/proc/self/fdinfo/{self._pidfd}").read_text().partition("Pid:")[2].split()[0])
 
@@ -129,7 +129,7 @@ class ProgramProcess:
         """
         option = self.connection.getsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.calcsize("ll"))
         seconds, microseconds = struct.unpack("ll", option)
-        timeout_s, pid = seconds + microseconds / 1e6, self._read_pid()
+        timeout_s, pid = seconds + microseconds / 1e6, self.read_pid()
         first_s = cpu_seconds_if_runnable(pid)
         ready = select.poll()
         ready.register(self.connection, select.POLLIN)

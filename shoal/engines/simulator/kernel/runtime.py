@@ -25,6 +25,7 @@ from shoal.node.programs.files import InMemoryFileSystem
 from shoal.node.programs.process import Process
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime.catalogue import Image
+from shoal.testbed.computing import ComputingLog
 
 TIMEOUT_S = 20.0
 """How long a program may compute without waiting, in real seconds."""
@@ -44,6 +45,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         bug: Callable[[str, Exception], None],
         *,
         disk: SimulatedDisk,
+        computing: ComputingLog | None = None,
         python: Path | None = None,
         aborted: Callable[[str, str], None] = lambda _container, _reason: None,
         report_gap: Callable[[ContainerRecord, str, str], None] = lambda *_: None,
@@ -58,7 +60,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
         super().__init__(clock, rng, counters, bug, {"python": self._run_python, "python3": self._run_python})
         self.report_gap = report_gap
         self._interpreter = str(python or sys.executable)
-        self._disk = disk
+        self._disk, self._computing = disk, computing or ComputingLog()
         self._seed = rng.getrandbits(64)
         self._starts: Counter[str] = Counter()
         self._containers: WeakKeyDictionary[InMemoryFileSystem, ContainerRecord] = WeakKeyDictionary()
@@ -139,7 +141,9 @@ class VirtualTimeRuntime(SimulatedRuntime):
             data_folders=list(watch.volumes),
         )
         running = server.start(description, TIMEOUT_S)
-        program = SyscallServer(process, running, self._disk.inodes, disk_fault, _data_folders=watch)
+        program = SyscallServer(
+            process, running, self._disk.inodes, disk_fault, _data_folders=watch, _computing=self._computing
+        )
         code = await program.serve_until_exit()
         if program.aborted and not _is_started_by_docker_exec(
             process

@@ -1,0 +1,41 @@
+"""Measures the real CPU time that a simulated program uses between two of its calls."""
+
+import time
+from contextlib import suppress
+from functools import cached_property
+
+from shoal.engines.simulator.kernel.fork_server import ProgramProcess
+from shoal.system.machine import processes
+from shoal.testbed.computing import ComputingLog
+
+
+class ComputingStopwatch:
+    """Books the computing of one program to the present virtual time, while the log is in use."""
+
+    def __init__(self, running: ProgramProcess, log: ComputingLog) -> None:
+        self._running, self._log = running, log
+        self._started_at, self._started_cpu_s = time.monotonic(), 0.0
+
+    @cached_property
+    def _pid(self) -> int:
+        return self._running.read_pid()
+
+    def start(self) -> None:
+        """Note that the program is about to go on."""
+        if self._log.now is not None:
+            self._started_at = time.monotonic()
+            self._started_cpu_s = self._read_cpu_s() or self._started_cpu_s
+
+    def stop(self) -> None:
+        """Book what the program has used since it went on."""
+        if self._log.now is None:
+            return
+        cpu_s, now = self._read_cpu_s(), self._log.now()
+        # A process that has ended has no clock. It cannot have used more than the time that has passed.
+        used_s = time.monotonic() - self._started_at if cpu_s is None else cpu_s - self._started_cpu_s
+        self._log.add(now, now, used_s)
+
+    def _read_cpu_s(self) -> float | None:
+        with suppress(OSError):
+            return processes.cpu_seconds(self._pid) if self._pid > 0 else None
+        return None
