@@ -66,6 +66,8 @@ def play(laptop, engine, request):
 
     def run(file, variables="", *, fails, uses_rdrand=False, workloads=1):
         command = f"{variables} shoal {engine} gallery/{file} --name default --seed {request.param} --json"
+        if engine == "sim":
+            command += " --random-latencies"
         code = laptop(f"{command} >result.json 2>progress.txt && echo 0 || echo $?")
         progress = (laptop.folder / "progress.txt").read_text()
         text = (laptop.folder / "result.json").read_text()

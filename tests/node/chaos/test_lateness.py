@@ -16,12 +16,13 @@ def deliver(meter: LatenessMeter, count: int, delay_s: float, late_s: float, now
     [
         (1000, 0.002, 0.0004, False),
         (1000, 0.002, 0.0006, True),
-        (1000, 0.15, 0.0014, False),
-        (1000, 0.15, 0.0016, True),
+        (1000, 0.05, 0.0006, False),
+        (1000, 0.15, 0.0074, False),
+        (1000, 0.15, 0.0076, True),
         (3, 0.002, 0.01, False),
     ],
 )
-def test_lateness_matters_above_half_a_millisecond_and_one_percent(count, delay_s, late_s, is_late) -> None:
+def test_lateness_matters_above_half_a_millisecond_and_five_percent(count, delay_s, late_s, is_late) -> None:
     deliver(meter := LatenessMeter(), count, delay_s, late_s)
     assert bool(meter.totals.describe_lateness()) == is_late
 

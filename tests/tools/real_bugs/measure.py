@@ -72,7 +72,16 @@ class Subject:
     def command(self, run: Run) -> str:
         """Return the shell command that replays a run."""
         assignments = [f"{name}={shlex.quote(value)}" for name, value in self.variables.items()]
-        words = SHOAL, "sim", self.scenario, "--seed", run.seed, "--replay", run.replay_id
+        words = (
+            SHOAL,
+            "sim",
+            self.scenario,
+            "--seed",
+            run.seed,
+            "--random-latencies",
+            "--replay",
+            run.replay_id,
+        )
         return " ".join([*assignments, shlex.join(map(str, words))])
 
     def replays(self, run: Run) -> bool:

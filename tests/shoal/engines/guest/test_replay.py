@@ -33,12 +33,12 @@ def printed(folder, container, word):
 
 def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
     (sh.folder / "it.yaml").write_text(LANGUAGES)
-    first = sh.sim("it.yaml --seed 6 --keep first")
+    first = sh.sim("it.yaml --seed 6 --random-latencies --keep first")
     assert (first["world"], first["guest"]["forced"]) == ("guest kernel", 0)
     for number in range(1, RUNS):
         loops = [subprocess.Popen(["sh", "-c", "while :; do :; done"]) for _ in range(number % 2)]
         try:
-            sh.sim(f"it.yaml --seed 6 --keep again-{number}")
+            sh.sim(f"it.yaml --seed 6 --random-latencies --keep again-{number}")
         finally:
             for loop in loops:
                 loop.kill()
@@ -80,7 +80,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     assert re.search(r"touched [\d,]+ clock readings", said)
     assert "FAILED: A lock with leases (guest kernel, seed 0" in said
     assert "the replay was identical" in said
-    assert "latencies and rates mean nothing" in (sh.folder / "app/it.html").read_text()
+    assert "computing is not counted" in (sh.folder / "app/it.html").read_text()
     assert "<failure" in (sh.folder / "app/it.xml").read_text()
     assert "FAILED" in sh("fails shoal judge app/kept")
 
