@@ -17,7 +17,7 @@ from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.runs.background import BackgroundStepRunner
 from shoal.runs.checks.automatic.observer import ProgramObserver
-from shoal.runs.checks.computing import measure_computing_for, with_doubts_from_computing
+from shoal.runs.checks.computing import with_doubts_from_computing
 from shoal.runs.checks.convergence import SwarmRecoveryCheck
 from shoal.runs.checks.distorted_figures import with_distortions
 from shoal.runs.checks.durability import DurabilityDoubts
@@ -188,7 +188,7 @@ class Run:
         scenario, testbed = self.scenario, self.testbed
         if shares_cluster:
             await self.docker.discover_containers()
-        await self.lateness.start(self.tasks)
+        await self.lateness.start()
         first = await testbed.take_swarm_snapshot()
         self._services.record_snapshot(first)
         self.executor.expectations.drops_before = count_drops(first)
@@ -233,7 +233,7 @@ class Run:
         self.parties.tests_programs |= has_user_programs_under_test(part)
         if part.compose and records_outages:
             await self._project.start_polling(self.tasks)
-        measure_computing_for(part, self.testbed)
+        self.lateness.prepare_for(part, self.tasks)
         is_paced = self.testbed.has_virtual_time and not is_scripted
         for number, spec in enumerate(part.traffic, len(old.traffic)):
             settle = old.settle if spec.settle is None else spec.settle
@@ -287,7 +287,7 @@ class Run:
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
         self.durability.add_step(step)
-        measure_computing_for(only_step, self.testbed)
+        self.lateness.prepare_for(only_step, self.tasks)
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
         report_step_start(self.log, step, self.faults.active_faults())
         try:

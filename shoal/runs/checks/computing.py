@@ -10,24 +10,13 @@ from fractions import Fraction
 
 from shoal.runs.checks.observations import RunObservations
 from shoal.runs.checks.traffic_limits import allowed_failures
+from shoal.runs.observers.computing import asks_programs, timeout_of_step_s
 from shoal.scenario.results.outcomes import KEEPS_LIMITS, STEP_SUCCEEDS, Claim
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.samples import Sample, Samples
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.model import AnyStep, ExecStep, Scenario
 from shoal.testbed.computing import MeasuresComputing, TimeLimit
 from shoal.testbed.interface import Testbed
-
-
-def measure_computing_for(part: Scenario, testbed: Testbed) -> None:
-    """Let a testbed on virtual time measure the programs' CPU time, if the scenario limits a latency."""
-    limits_s = list(filter(None, map(_timeout_of_step_s, part.timeline)))
-    for spec in filter(_asks_programs, part.traffic):
-        limits_s += spec.latency.values()
-        if spec.may_lose is not None:
-            limits_s.append(spec.timeout_s)
-    if limits_s and isinstance(testbed, MeasuresComputing):
-        testbed.measure_computing(min(limits_s))
 
 
 def with_doubts_from_computing(result: Result, run: RunObservations, testbed: Testbed) -> Result:
@@ -38,24 +27,13 @@ def with_doubts_from_computing(result: Result, run: RunObservations, testbed: Te
     return result.with_outcomes([*result.checks, *testbed.doubts_from_computing(limits)])
 
 
-def _asks_programs(spec: ScenarioTraffic) -> bool:
-    """Return whether programs answer the requests. Shoal itself answers pings and DNS queries."""
-    return bool(spec.model) or spec.kind == "fetch"
-
-
-def _timeout_of_step_s(step: AnyStep) -> float | None:
-    if isinstance(step, ExecStep) and not (step.may_fail or step.within):
-        return step.timeout
-    return None
-
-
 def _time_limits(run: RunObservations) -> Iterator[TimeLimit]:
     for traffic in run.traffic.finished:
-        if _asks_programs(traffic.spec):
+        if asks_programs(traffic.spec):
             limits = _limits_of_traffic(traffic.spec, Samples.of(traffic.samples))
             yield from (limit for limit in limits if limit.spare >= 0)
     for step, done in zip(run.scenario.timeline, run.steps, strict=True):
-        if (limit_s := _timeout_of_step_s(step)) and not (done.problem or done.is_skipped):
+        if (limit_s := timeout_of_step_s(step)) and not (done.problem or done.is_skipped):
             command = Sample(traffic=0, at=done.began, took_s=done.ended - done.began, ok=True)
             yield TimeLimit(
                 claim=Claim(STEP_SUCCEEDS, done.what),

@@ -9,7 +9,7 @@ from shoal.runs.checks.observations import RunObservations
 from shoal.scenario.results.own_delays import OwnDelays, Period
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency
-from shoal.scenario.schema.model import AnyStep, ExecStep, ExpectStep
+from shoal.scenario.schema.planned import is_measuring_step
 lazy from shoal.scenario.results.distortions import (
     distortions_of_steps,
     distortions_of_traffic,
@@ -25,7 +25,7 @@ TAIL_FACTOR = 10
 def with_distortions(result: Result, run: RunObservations, own: OwnDelays) -> Result:
     """Return a live run's result with its distortions, and without the findings that they may explain."""
     steps = zip(run.scenario.timeline, run.steps, strict=True)
-    measuring = [Period(done.began, done.ended) for step, done in steps if _measures(step)]
+    measuring = [Period(done.began, done.ended) for step, done in steps if is_measuring_step(step)]
     distortions = list(distortions_of_steps(measuring, own)) if measuring else []
     # The reason to discount a finding, by its subject and its cause.
     excuses: dict[tuple[str, str], str] = {}
@@ -35,8 +35,11 @@ def with_distortions(result: Result, run: RunObservations, own: OwnDelays) -> Re
         return replace(result, troubles=(*result.troubles, own.packets.describe_lateness()))
     request_count = sum(len(source.requests.at) for source in sources)
     for source in sources:
-        distortions += (found := list(distortions_of_traffic(source, own, request_count)))
         spec = run.scenario.traffic[source.position]
+        found = list(
+            distortions_of_traffic(source, own, request_count, spec.client_count if spec.model else 0)
+        )
+        distortions += found
         for name, limit_s in spec.latency.items():
             measured_s = percentile_of(source.requests.took_s, Fraction(name.removeprefix("p")))
             if found and measured_s - TAIL_FACTOR * sum(each.typical_s for each in found) <= limit_s:
@@ -55,9 +58,3 @@ def with_distortions(result: Result, run: RunObservations, own: OwnDelays) -> Re
         if any(map(excuse, outcome.verdict.findings)):
             outcomes[place] = outcome.with_verdict(discount_findings(outcome.verdict, excuse))
     return result.with_outcomes(outcomes)
-
-
-def _measures(step: AnyStep) -> bool:
-    if isinstance(step, ExecStep):
-        return bool(step.figures)
-    return isinstance(step, ExpectStep) and bool(step.throughput)

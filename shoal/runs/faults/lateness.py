@@ -4,10 +4,13 @@ import asyncio
 
 from shoal.node.model.delays import DelayTotals
 from shoal.node.tasks import TaskScope
+from shoal.runs.observers.computing import measure_computing_for
 from shoal.runs.observers.processors import ProcessorObserver
 from shoal.runs.observers.slowdowns import SlowdownLog
 from shoal.scenario.results.own_delays import OwnDelays, Period
 from shoal.scenario.schema.fault_steps import BandwidthStep, DelayStep, ReorderStep, SlowNodeStep
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.planned import is_measuring_step
 from shoal.scenario.schema.step import Step
 from shoal.testbed.interface import Testbed
 
@@ -19,13 +22,19 @@ class LatenessObserver:
         self._testbed = testbed
         self.totals = DelayTotals()
         self._last: dict[str, DelayTotals] = {}
-        self._has_delays = False
+        self._has_delays = self._watches_processors = False
         self.processors = ProcessorObserver(testbed, lambda: self._has_delays)
 
-    async def start(self, tasks: TaskScope) -> None:
-        """Begin to watch the processors, and to count if the cluster has links."""
-        if not self._testbed.has_virtual_time:
+    def prepare_for(self, part: Scenario, tasks: TaskScope) -> None:
+        """Begin to record what could falsify the figures of a part of the run, if it has any."""
+        if self._testbed.has_virtual_time:
+            measure_computing_for(part, self._testbed)
+        elif not self._watches_processors and (part.traffic or any(map(is_measuring_step, part.timeline))):
+            self._watches_processors = True
             tasks.start(self.processors.run(), "processors")
+
+    async def start(self) -> None:
+        """Begin to count, if the cluster has links."""
         if self._testbed.topology is not None:
             await self._begin_counting()
 

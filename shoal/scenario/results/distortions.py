@@ -34,8 +34,13 @@ class Distortion(NamedTuple):
     """What it may add to a typical request."""
 
 
-def distortions_of_traffic(source: Source, own: OwnDelays, request_count: int) -> Iterator[Distortion]:
-    """Yield the distortions of one entry of `traffic`. ``request_count`` counts those of all entries."""
+def distortions_of_traffic(
+    source: Source, own: OwnDelays, request_count: int, client_count: int
+) -> Iterator[Distortion]:
+    """Yield the distortions of one entry of `traffic`. ``request_count`` counts those of all entries.
+
+    The first operation of each of a workload's ``client_count`` clients may wait for the client's start.
+    """
     requests, name = source.requests, source.entry.name
     median_s, span = percentile_of(requests.took_s, 50), Period(*requests.span)
     tolerated_s = NOTICEABLE_FRACTION * median_s
@@ -48,7 +53,7 @@ def distortions_of_traffic(source: Source, own: OwnDelays, request_count: int) -
         if waited_s > max(NOTICEABLE_S, tolerated_s):
             yield Distortion(_describe_busy_machine(busy), waited_s)
     yield from (Distortion(stall.what) for stall in own.stalls if stall.overlap_s(span))
-    yield from _late_sending(source)
+    yield from _late_sending(source, OUTLIERS + client_count)
     if (rate := source.entry.rate).unsent > UNSENT_SHARE * rate.due:
         yield Distortion(f"{name}: Shoal did not send {rate.unsent:,} of {rate.due:,} requests")
 
@@ -74,12 +79,12 @@ def lateness_of_request_s(packets: DelayTotals, took_s: float, request_count: in
     return min(packets.late_s / request_count, took_s * packets.late_s / (packets.late_s + packets.delay_s))
 
 
-def _late_sending(source: Source) -> Iterator[Distortion]:
+def _late_sending(source: Source, forgiven: int) -> Iterator[Distortion]:
     """Yield the first percentile that the load's own delay has changed."""
     waits_s = column_of(source.samples, "wait_s")[positions_of(source.samples, source.position)]
-    if len(waits_s) <= OUTLIERS:
+    if len(waits_s) <= forgiven:
         return
-    took_s, outliers = source.requests.took_s, np.argpartition(waits_s, -OUTLIERS)[-OUTLIERS:]
+    took_s, outliers = source.requests.took_s, np.argpartition(waits_s, -forgiven)[-forgiven:]
     punctual_s, forgiven_s = took_s - waits_s, took_s.copy()
     forgiven_s[outliers] = punctual_s[outliers]
     for percent, floor_s in WAKE_UP_S.items():

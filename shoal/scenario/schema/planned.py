@@ -6,7 +6,7 @@ The real end times can differ. During and after a run, they are in faults/record
 import math
 from collections.abc import Sequence
 
-from shoal.scenario.schema.model import ExecStep, ExpectStep, HealStep, Scenario, fault_duration_of
+from shoal.scenario.schema.model import AnyStep, ExecStep, ExpectStep, HealStep, Scenario, fault_duration_of
 from shoal.scenario.schema.step import Step
 
 
@@ -33,6 +33,13 @@ def planned_ends_of(timeline: Sequence[Step]) -> list[float]:
 def planned_duration_of(scenario: Scenario) -> float:
     """Return the time by which the timeline and all its faults have ended."""
     return max([scenario.lasts, *planned_ends_of(scenario.timeline)])
+
+
+def is_measuring_step(step: AnyStep) -> bool:
+    """Return whether a step has figures of its own: a command's `figures`, or a `throughput`."""
+    if isinstance(step, ExecStep):
+        return bool(step.figures)
+    return isinstance(step, ExpectStep) and bool(step.throughput)
 
 
 def measures_throughput(scenario: Scenario) -> bool:
