@@ -12,12 +12,12 @@ from shoal.report import sequence_diagram
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import FAULTS_SHOWN, describe_outcomes, table_lines
-from shoal.runs.checks.distorted_figures import REMEDY as DISTORTION_REMEDY
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import COMPUTING_IS_FREE
 from shoal.scenario.results.outcomes import outcome_summary_lines
+from shoal.scenario.results.own_delays import REMEDY as DISTORTION_REMEDY
 from shoal.scenario.results.printed_figures import format_figure
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, ServiceResult
 from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, VIRTUAL_TIME_NOTE, format_rate

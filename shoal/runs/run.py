@@ -17,9 +17,7 @@ from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.runs.background import BackgroundStepRunner
 from shoal.runs.checks.automatic.observer import ProgramObserver
-from shoal.runs.checks.computing import with_doubts_from_computing
 from shoal.runs.checks.convergence import SwarmRecoveryCheck
-from shoal.runs.checks.distorted_figures import with_distortions
 from shoal.runs.checks.durability import DurabilityDoubts
 from shoal.runs.checks.expectations import count_drops
 from shoal.runs.checks.invariants.catalogue import create_invariants
@@ -30,6 +28,7 @@ from shoal.runs.checks.parties import FailureCauseClassifier
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.runs.checks.table import run_checks
 from shoal.runs.checks.traffic_limits import with_extent_of_losses
+from shoal.runs.checks.true_times import with_doubts_about_times
 from shoal.runs.faults.effects import SystemUnderTest
 from shoal.runs.faults.first_start import FirstStart
 from shoal.runs.faults.record import FaultHistory
@@ -413,10 +412,7 @@ class Run:
             story=tuple(log.story),
             delays=self.lateness.totals if self.lateness.totals.delivered else None,
         )
-        if testbed.has_virtual_time:
-            result = with_doubts_from_computing(result, evidence, testbed)
-        else:
-            result = with_distortions(result, evidence, self.lateness.own_delays(self.parties.slowdowns))
+        result = with_doubts_about_times(result, evidence, testbed, self.lateness)
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
 
     def _on_invariant_violated(self, broken: Finding) -> None:

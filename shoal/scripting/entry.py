@@ -214,10 +214,9 @@ def _yield_swarm_then_check_verdict(session: ScriptSession) -> Iterator[Swarm]:
             successful_exit = error
         dropped = defer_readable_failures(session)
         verdict = swarm.finish()
-        notes = session.read_lateness()  # a script may have measured with its own clock
     finally:
         session.runner.run(session.run.tasks.close())
-    for note in notes:
+    for note in session.run.lateness.notes:
         warn_without_raising(note)
     if verdict.findings:
         for workload in dropped:

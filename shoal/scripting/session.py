@@ -26,7 +26,6 @@ from shoal.node.errors import NodeError
 from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
 from shoal.runs.background import is_background_step
-from shoal.runs.checks.distorted_figures import REMEDY as LATENESS_REMEDY
 from shoal.runs.run import Run
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
 from shoal.scenario.files.paths import with_absolute_folders
@@ -174,8 +173,7 @@ class ScriptSession:
     def read_lateness(self) -> tuple[str, ...]:
         """Return a note if Shoal has so far delivered delayed packets noticeably late."""
         self.wait_for(self.run.lateness.read_all(), ignores_crashes=True)
-        lateness = self.run.lateness.describe()
-        return (f"{lateness}. For exact times, {LATENESS_REMEDY}",) if lateness else ()
+        return self.run.lateness.notes
 
     # -- steps and requests -----------------------------------------------------------------------
 

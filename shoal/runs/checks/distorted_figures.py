@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import DiscountedFinding, Finding, discount, discount_findings
 from shoal.runs.checks.observations import RunObservations
-from shoal.scenario.results.own_delays import OwnDelays, Period
+from shoal.scenario.results.own_delays import REMEDY, OwnDelays, Period
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency
 from shoal.scenario.schema.planned import is_measuring_step
@@ -17,7 +17,6 @@ lazy from shoal.scenario.results.distortions import (
     percentile_of,
 )
 
-REMEDY = "free some cores, use fewer hosts or less traffic, or play it on virtual time"
 TAIL_FACTOR = 10
 """How many times as much as a typical request a distortion may have cost the slowest ones."""
 

@@ -7,7 +7,7 @@ from shoal.node.tasks import TaskScope
 from shoal.runs.observers.computing import measure_computing_for
 from shoal.runs.observers.processors import ProcessorObserver
 from shoal.runs.observers.slowdowns import SlowdownLog
-from shoal.scenario.results.own_delays import OwnDelays, Period
+from shoal.scenario.results.own_delays import REMEDY, OwnDelays, Period
 from shoal.scenario.schema.fault_steps import BandwidthStep, DelayStep, ReorderStep, SlowNodeStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import is_measuring_step
@@ -70,6 +70,12 @@ class LatenessObserver:
     def describe(self) -> str:
         """Return the amount of lateness in a sentence; "" if it does not change the run's figures."""
         return self.totals.describe_lateness()
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """A note on the lateness for a script, which may have measured with its own clock."""
+        lateness = self.describe()
+        return (f"{lateness}. For exact times, {REMEDY}",) if lateness else ()
 
     def own_delays(self, slowdowns: SlowdownLog) -> OwnDelays:
         """Return all facts on the delays that were not part of the scenario."""

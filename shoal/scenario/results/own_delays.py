@@ -5,6 +5,8 @@ from typing import NamedTuple
 
 from shoal.node.model.delays import DelayTotals
 
+REMEDY = "free some cores, use fewer hosts or less traffic, or play it on virtual time"
+
 
 class Period(NamedTuple):
     """A span of a run, in seconds since its start."""

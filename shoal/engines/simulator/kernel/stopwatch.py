@@ -14,7 +14,9 @@ class ComputingStopwatch:
 
     def __init__(self, running: ProgramProcess, log: ComputingLog) -> None:
         self._running, self._log = running, log
-        self._started_at, self._started_cpu_s = time.monotonic(), 0.0
+        self._started_at = time.monotonic()
+        self._booked_s: float | None = 0.0
+        """The reading of its CPU clock up to which the log is complete; None while the log is unused."""
 
     @cached_property
     def _pid(self) -> int:
@@ -22,18 +24,23 @@ class ComputingStopwatch:
 
     def start(self) -> None:
         """Note that the program is about to go on."""
-        if self._log.now is not None:
-            self._started_at = time.monotonic()
-            self._started_cpu_s = self._read_cpu_s() or self._started_cpu_s
+        if self._log.now is None:
+            self._booked_s = None
+            return
+        self._started_at = time.monotonic()
+        # Only once: the clock of a running process lags, and the next reading must make up for that.
+        if self._booked_s is None:
+            self._booked_s = self._read_cpu_s()
 
     def stop(self) -> None:
-        """Book what the program has used since it went on."""
-        if self._log.now is None:
+        """Book what the program has used since the last time."""
+        if self._log.now is None or self._booked_s is None:
             return
         cpu_s, now = self._read_cpu_s(), self._log.now()
-        # A process that has ended has no clock. It cannot have used more than the time that has passed.
-        used_s = time.monotonic() - self._started_at if cpu_s is None else cpu_s - self._started_cpu_s
-        self._log.add(now, now, used_s)
+        if cpu_s is None:  # it has ended, and cannot have used more than the time that has passed
+            cpu_s = self._booked_s + time.monotonic() - self._started_at
+        self._log.add(now, now, cpu_s - self._booked_s)
+        self._booked_s = cpu_s
 
     def _read_cpu_s(self) -> float | None:
         with suppress(OSError):
