@@ -9,6 +9,8 @@ from click.core import ParameterSource
 
 lazy from shoal.docker.compose.program.reading import read_model
 lazy from shoal.scenario.files.compose_files import is_compose_project
+lazy from shoal.scenario.files.grid import KEY
+lazy from shoal.scenario.files.load import read_text
 lazy from shoal.scenario.files.vary import Grid, read_grid
 
 OF_ONE_SCENARIO = (
@@ -42,12 +44,16 @@ def is_given(option: str) -> bool:
 
 def grid_from_options(file: Path, options: Mapping[str, Any]) -> Grid:
     """Return the values that a file varies, after --vary. Raises ScenarioError, Unsupported, UsageError."""
-    if is_compose_project(file):
-        if options["repeat"] or options["vary"]:
-            raise click.UsageError(
-                f'--repeat and --vary need a scenario: write one with "compose: ./{file.name}" and `traffic`'
-            )
-        return Grid({})
+    if not (options["repeat"] or options["vary"]):
+        # A pipe can be read only once, and a long scenario takes seconds to parse.
+        if not file.is_file() or is_compose_project(file) or KEY not in read_text(file):
+            return Grid({})
+    elif is_compose_project(file):
+        raise click.UsageError(
+            f'--repeat and --vary need a scenario: write one with "compose: ./{file.name}" and `traffic`'
+        )
+    elif file.exists() and not file.is_file():
+        raise click.UsageError(f"--repeat and --vary read the scenario several times: save {file} as a file")
     grid = read_grid(file, _read_model)
     try:
         return grid.narrowed(_parse_values(options["vary"], grid))

@@ -1,10 +1,12 @@
 """Shows the progress of slow preparations before a run, such as building the kernel."""
 
+import functools
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 
 WIDTH = 30
+REMEMBERED_LINES_MAX = 1000
 
 
 def _to_stderr(text: str) -> None:
@@ -24,3 +26,8 @@ class Progress:
     def show_bar(self, what: str, share: float) -> None:
         """Show a progress bar with the label ``what``. ``share`` is the completed fraction, from 0 to 1."""
         self.status(f"{what} [{'#' * round(share * WIDTH):{WIDTH}}] {share:.0%}")
+
+
+def without_repeats(log: Callable[[str], None]) -> Callable[[str], None]:
+    """Return a log that prints each line only once, although every run of a sweep gives it."""
+    return functools.lru_cache(REMEMBERED_LINES_MAX)(log)

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import sys
 import tempfile
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -107,19 +108,23 @@ def sweep(  # noqa: PLR0913 - all but the file are optional
         repeat=repeat,
         first_seed=seed,
         is_live=live,
-        options=EngineOptions(guest=guest, allow_local=allow_local, keep=kept),
+        options=EngineOptions(guest=guest, allow_local=allow_local, keep=kept, progress=Progress(_log)),
         scheduler=on,
         insecure=insecure,
     )
     points = PointReader(request)
     ScriptWarner(points.first.scenario.settings).look_at(points.first.scenario)
-    folder, log = _Folder(kept), Progress().log
-    with open_sweep(request, points, folder.path, Progress(log, log)) as driver:
+    folder = _Folder(kept)
+    with open_sweep(request, points, folder.path, Progress(_log, _log)) as driver:
         driver.run()
         outcome = driver.outcome(is_interrupted=False)
         if kept:
             outcome.write_page()
     return Tables(outcome.verdict, partial(folder.read, outcome.folder.tables))
+
+
+def _log(text: str) -> None:
+    print(known_secrets.mask_text(text), file=sys.stderr)
 
 
 class _Folder:

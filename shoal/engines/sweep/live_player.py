@@ -15,6 +15,7 @@ from shoal.engines.live.play import play
 from shoal.engines.live.reused_cluster import ReusedCluster
 from shoal.engines.live.temporary import cluster_options_for
 from shoal.engines.live.testbed import LiveTestbed
+from shoal.engines.progress import without_repeats
 from shoal.engines.search.detours import play_past_accepted_failures
 from shoal.engines.sweep.player import Job, Measurement, RunPlayer, as_spoiled, carry_out
 from shoal.engines.sweep.points import LoadedPoint
@@ -24,7 +25,6 @@ from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.system.machine.cache import cache_folder
-from shoal.system.masking.known import known_secrets
 from shoal.testbed.transcript import ContainerOutput
 
 WORLD = "live"
@@ -34,19 +34,21 @@ FAILURES_OF_THE_SWARM = ("invariant", "recovery", "crash")
 
 
 class ClusterPlayer(RunPlayer):
-    """Plays on live clusters. ``log`` gets a line for each run that is played again."""
+    """Plays on live clusters. ``log`` gets the lines of the set-up, and one for each further attempt."""
 
     world = WORLD
 
     def __init__(self, options: LiveOptions, sources: SourceDigests, log: Callable[[str], None]) -> None:
         self._options, self._sources, self._log = options, sources, log
-        self._cluster = ReusedCluster()
+        self._cluster, self._log_set_up = ReusedCluster(), without_repeats(log)
 
     def set_up_of(self, loaded: LoadedPoint) -> object:
         return cluster_options_for(loaded.scenario, loaded.model)
 
     def prepare_here(self, loaded: LoadedPoint, seed: int) -> Callable[[threading.Event], Measurement]:
-        run = _LiveRun(loaded.scenario, loaded.model, seed, self._options, self._cluster, self._log)
+        run = _LiveRun(
+            loaded.scenario, loaded.model, seed, self._options, self._cluster, self._log, self._log_set_up
+        )
         return lambda _: run.play_until_sound()
 
     def prepare_for_dask(self, loaded: LoadedPoint, seed: int) -> Callable[[threading.Event], Measurement]:
@@ -70,6 +72,7 @@ class _LiveRun:
     options: LiveOptions
     cluster: ReusedCluster
     log: Callable[[str], None] = lambda _: None
+    log_set_up: Callable[[str], None] = lambda _: None
 
     def play_until_sound(self) -> Measurement:
         """Play the run, and play it again while the machine spoils it, at most ATTEMPTS times."""
@@ -78,7 +81,7 @@ class _LiveRun:
         while measured.is_provisional and not measured.refusal and measured.attempts < ATTEMPTS:
             if ignored_interrupts:
                 raise KeyboardInterrupt
-            self.log(known_secrets.mask_text(f"Playing the run again: {measured.result.distortions[0]}"))
+            self.log(f"Playing the run again: {measured.result.distortions[0]}")
             measured = dataclasses.replace(carry_out(job), attempts=measured.attempts + 1)
         return measured
 
@@ -96,7 +99,7 @@ class _LiveRun:
                 scenario,
                 self.options.cluster,
                 seed=self.seed,
-                log=lambda _: None,
+                log=self.log_set_up,
                 beside=read_output,
                 allow_local=self.options.allow_local,
                 local_images=self.options.local_images,

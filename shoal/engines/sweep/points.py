@@ -9,6 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.engines.choice import EngineChoice, load_scenario_and_choose_engine, require_engine
+from shoal.engines.progress import without_repeats
 from shoal.engines.sweep.plan import SweepRequest
 from shoal.scenario.files.grid import Point
 from shoal.scenario.files.load import ScenarioError, read_file, read_text, resolve_references
@@ -50,7 +51,7 @@ class PointReader:
     def __init__(self, request: SweepRequest) -> None:
         self._request, self._text = request, read_text(request.file)
         self._cached = functools.lru_cache(CACHED_MAX)(self._read)
-        self._is_quiet = False
+        self._is_quiet, self._warn = False, without_repeats(request.options.progress.log)
         self.choice: EngineChoice | None = None
         """The engine for all points; None in a live sweep."""
         self.forces_guest = request.options.guest
@@ -112,7 +113,8 @@ class PointReader:
             refuse_if_unplayable(scenario, options.cluster, allow_local=options.allow_local)
         model = None
         if scenario.compose:
-            model = read_model(scenario.compose_files, variables=variable_values_for_seed(scenario, 0))
+            variables = variable_values_for_seed(scenario, 0)
+            model = read_model(scenario.compose_files, self._warn, variables=variables)
         return LoadedPoint(point, scenario, in_file, model, choice)
 
     def _read_live(self, point: Point) -> tuple[Scenario, None]:

@@ -1,6 +1,7 @@
 """`--repeat` and `vary` give a row for each run, and a command that plays it again."""
 
 import json
+import os
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
@@ -50,6 +51,16 @@ def test_a_failure_does_not_stop_the_sweep_and_its_command_plays_the_same_run():
     assert alone.return_value == 1
     assert again in alone.stdout
     assert float(rows(folder="alone")[0]["p99_s"]) == sweep["runs"][0]["p99_s"]
+
+
+def test_a_scenario_from_a_pipe_is_still_played():
+    reader, writer = os.pipe()
+    os.write(writer, b"nodes: 1\ncontainers: {box: {on: node-1}}\n")
+    os.close(writer)
+    try:
+        assert run(f"sim /dev/fd/{reader}").return_value == 0
+    finally:
+        os.close(reader)
 
 
 def test_without_keep_it_prints_the_table_and_leaves_no_file():
