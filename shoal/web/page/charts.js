@@ -62,7 +62,7 @@ export function drawLatencies() {
 export function sheetTable({ title, heads, rows }, label = title) {
   const row = ({ cells: [first, second, ...numbers], isFaulty }) => html`<tr class=${isFaulty ? "faulty" : ""}><th scope="row">${first}</th><td class="words">${second}</td>
     ${numbers.map((cell, n) => html`<td class=${heads[n + 2].startsWith("Failed") && parseFloat(cell) > 0 ? "alarm" : ""}>${cell}</td>`)}</tr>`;
-  return html`<div class="controls sheet-head"><h3>${title}</h3>${rows.length > ROWS_OPEN_MAX ? html`<span class="soft">${counted(rows.length, "row")}</span>` : nothing}
+  return html`<div class="controls sheet-head"><h2>${title}</h2>${rows.length > ROWS_OPEN_MAX ? html`<span class="soft">${counted(rows.length, "row")}</span>` : nothing}
       ${saveButtons(title, () => rows.map((one) => one.record))}</div>
     <div class="figures sheet ${rows.length > ROWS_OPEN_MAX ? "long" : ""}" tabindex="0"><table aria-label=${label}>
       <thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>${rows.map(row)}</tbody></table></div>`;

@@ -108,7 +108,7 @@ def test_the_plots_tell_what_a_cut_has_cost(tmp_path: Path) -> None:
         _, calm, cut, healed, *_ = period_rows(page, "Figures of")
         assert re.match("1 .*eu.*us", during["Faults"])
         assert (before["Faults"], before["Drops"], calm["Failed"]) == ("none", "0", "0")
-        assert during["us → eu"] == during["eu → us"] == "0 bit/s"
+        assert during["us → eu"] == during["eu → us"] == "0 kbit/s"
         assert int(during["Drops"]) == pytest.approx(40, abs=3) == int(cut["Failed"])
         assert float(after["us → eu"].removesuffix(" kbit/s")) == pytest.approx(PING_BITS / 100, rel=0.05)
         assert float(healed["Median"].removesuffix(" ms")) == pytest.approx(80, abs=1)
