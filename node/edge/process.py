@@ -224,7 +224,11 @@ async def _start_node_components(
     _follow_neighbors(agent, supervision)
     _connect_measurements(agent, underlay)
     parts.push_async_callback(telemetry.close)
-    reports = parts.enter_context(closing(CallReportSender(config.directory, agent.container_faults.calls)))
+    reports = parts.enter_context(
+        closing(
+            CallReportSender(config.directory, agent.container_faults.calls.readers, forwarders.tap.readers)
+        )
+    )
     parts.enter_context(closing(OutsideProcesses(agent)))
     parts.push_async_callback(lambda: agent.stop(grace_s_max=stop.grace_s_max))
     runtime.host_files = EmulatedHostFileProvider(

@@ -3,21 +3,22 @@
 It accepts clients on listening sockets of the real machine, and runs in a network namespace whose only
 interface is on the LAN (node/real_machine). Every request of a load test passes here twice, so it uses
 epoll(7) directly: asyncio would cost more than the kernel's own work. Bulk data moves through a pipe with
-splice(2), without a copy.
+splice(2), without a copy, unless calls are followed (relay_tap.py).
 """
 
 import contextlib
 import errno
 import fcntl
+import math
 import os
 import select
 import socket
-import struct
 import time
-from dataclasses import dataclass, field
 from typing import Any
 
 from . import messages
+from .relay_ends import End, Pipe, RelayedPort, has_connected, reset
+from .relay_tap import Tap, Tapped, TappedConnection
 from .sync_barrier import wait_for_folder_sync
 
 CLIENTS_MAX = 4096
@@ -26,6 +27,8 @@ ACCEPTED_MAX = 16
 """Connections accepted in a row, before the others get their turn."""
 READ_BYTES = 32_768
 """A read that fills this buffer makes its direction change to splice(2), until a read is shorter."""
+READ_AHEAD_BYTES = 256 << 10
+"""While calls are followed, so much is read ahead of a slow peer, to see when a client sends and leaves."""
 PIPE_BYTES, PIPES_MAX = 1 << 20, 16
 """An ordinary user may have 64 MiB in pipes (pipe(7)). Without a pipe, data is copied."""
 LAST_READS_MAX = 64
@@ -38,50 +41,6 @@ RETRY_S = 1.0
 """Pause before the next accept(2) when file descriptors or memory have run out."""
 
 _READABLE, _WRITABLE = select.EPOLLIN, select.EPOLLOUT
-_RESET_ON_CLOSE = struct.pack("ii", 1, 0)
-
-Pipe = tuple[int, int]
-
-
-@dataclass(eq=False, slots=True)
-class _Port:
-    target: tuple[str, int]
-    hides_resets: bool
-    listeners: list[socket.socket] = field(default_factory=list)
-    servers: dict[_End, None] = field(default_factory=dict)
-    """The LAN's end of each connection, the oldest first."""
-
-
-class _End:
-    """One of the two sockets of a relayed connection, with the data that was read from it."""
-
-    __slots__ = (
-        "events",
-        "fd",
-        "has_ended",
-        "is_bulk",
-        "is_connected",
-        "is_passed_on",
-        "peer",
-        "pipe",
-        "piped",
-        "port",
-        "socket",
-        "unsent",
-    )
-
-    def __init__(self, opened: socket.socket, port: _Port, *, is_connected: bool) -> None:
-        self.socket, self.fd, self.port = opened, opened.fileno(), port
-        self.is_connected = is_connected
-        self.peer = self
-        self.events = _READABLE
-        self.is_bulk = self.has_ended = False
-        self.is_passed_on = False
-        """Whether the peer has been shut down for writing, because this end has ended."""
-        self.unsent = b""
-        self.pipe: Pipe | None = None
-        self.piped = 0
-        """The bytes that wait in ``pipe``."""
 
 
 class Relay:
@@ -96,14 +55,15 @@ class Relay:
         """The same, if it existed when the latest client came."""
         self._poll = select.epoll()
         self._poll.register(control, _READABLE)
-        self._ports: dict[int, _Port] = {}
-        self._listeners: dict[int, tuple[socket.socket, _Port]] = {}
+        self._ports: dict[int, RelayedPort] = {}
+        self._listeners: dict[int, tuple[socket.socket, RelayedPort]] = {}
         self._paused: list[int] = []
         self._resume_at = 0.0
-        self._ends: dict[int, _End] = {}
+        self._ends: dict[int, End] = {}
         self._free_pipes: list[Pipe] = []
         self._pipes = 0
         self._spins_from = 0.0
+        self._tap: Tap | None = None
 
     def serve(self) -> None:
         """Relay connections until the node closes the control socket."""
@@ -128,6 +88,8 @@ class Relay:
                     self._close(end, resets=True)
             if self._paused and time.monotonic() >= self._resume_at:
                 self._resume_accepting()
+            if self._tap is not None and time.monotonic() >= self._tap.due and not self._tap.send():
+                self._end_tap()
 
     def _wait_for_events(self) -> list[tuple[int, int]]:
         """Poll for a moment, and then sleep until a socket is ready."""
@@ -139,24 +101,50 @@ class Relay:
                 self._spins_from = now + CROWDED_PAUSE_S
             if ready := self._poll.poll(0):
                 return ready
+        if self._tap is not None and self._tap.due < math.inf:
+            return self._poll.poll(max(0.0, self._tap.due - now))
         return self._poll.poll(RETRY_S if self._paused else -1)
+
+    # -- the tap ----------------------------------------------------------------------------------
+
+    def _start_tap(self, fd: int) -> None:
+        self._end_tap()
+        tap = self._tap = Tap(fd)
+        for port in {end.port for end in self._ends.values()}:
+            for server in port.servers:
+                client = server.peer
+                client.tapped = server.tapped = TappedConnection(
+                    tap, client.socket, server.socket, is_new=False
+                )
+
+    def _end_tap(self) -> None:
+        if self._tap is not None:
+            self._tap.close()
+            self._tap = None
+            for end in self._ends.values():
+                end.tapped = None
+            for end in self._ends.values():
+                self._update_events(end)
 
     # -- ports ------------------------------------------------------------------------------------
 
     def _handle_message(self) -> bool:
         message, fds = messages.receive(self._control)
         if message is None:
+            self._end_tap()
             return False
         if "close" in message:
             self._close_port(self._ports.pop(message["close"]), ends_all=message["ends_all"])
             messages.send(self._control, {"closed": message["close"]}, ())
+        elif "tap" in message:
+            self._start_tap(fds[0])
         else:
             self._add_listeners(message, fds)
         return True
 
     def _add_listeners(self, message: dict[str, Any], fds: list[int]) -> None:
         target = message["address"], message["port"]
-        port = self._ports.setdefault(message["serve"], _Port(target, message["hides_resets"]))
+        port = self._ports.setdefault(message["serve"], RelayedPort(target, message["hides_resets"]))
         for fd in fds:
             listener = socket.socket(fileno=fd)
             listener.setblocking(False)
@@ -165,8 +153,10 @@ class Relay:
             self._listeners[fd] = listener, port
             self._poll.register(fd, _READABLE)
 
-    def _close_port(self, port: _Port, *, ends_all: bool) -> None:
+    def _close_port(self, port: RelayedPort, *, ends_all: bool) -> None:
         for listener in port.listeners:
+            if self._tap is not None:
+                self._tap.record(Tapped.PORT_CLOSED, 0, time.monotonic(), listener.getsockname()[1])
             self._poll.unregister(listener)  # closing would not do that while the node has the socket too
             del self._listeners[listener.fileno()]
             listener.close()
@@ -175,14 +165,14 @@ class Relay:
                 self._drain(server)
                 self._close(server, resets=True)
 
-    def _drain(self, server: _End) -> None:
+    def _drain(self, server: End) -> None:
         """Pass on a server's last words, which have arrived but are still unread."""
         with contextlib.suppress(OSError):
             for _ in range(LAST_READS_MAX):
                 if server.events & _READABLE:
                     self._forward(server)
 
-    def _accept_clients(self, listener: socket.socket, port: _Port) -> None:
+    def _accept_clients(self, listener: socket.socket, port: RelayedPort) -> None:
         self._barrier = self._sync_socket if os.path.exists(self._sync_socket) else ""
         for _ in range(ACCEPTED_MAX):
             try:
@@ -204,40 +194,42 @@ class Relay:
 
     # -- connections ------------------------------------------------------------------------------
 
-    def _connect(self, client: socket.socket, port: _Port) -> None:
+    def _connect(self, client: socket.socket, port: RelayedPort) -> None:
         """Begin a client's connection on the LAN. Until that is established, writing to it would block."""
         try:
             if len(port.servers) >= CLIENTS_MAX:
                 self._give_up_oldest_handshake(port)
             server = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         except OSError:
-            _reset(client)
+            reset(client)
             return
         client.setblocking(False)
         server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if server.connect_ex(port.target) not in (0, errno.EINPROGRESS):
             server.close()
-            _reset(client)
+            reset(client)
             return
-        outer, inner = _End(client, port, is_connected=True), _End(server, port, is_connected=False)
+        outer, inner = End(client, port, is_connected=True), End(server, port, is_connected=False)
         outer.peer, inner.peer = inner, outer
         port.servers[inner] = None
         for end in outer, inner:
             self._ends[end.fd] = end
             self._poll.register(end.fd, _READABLE)
+        if self._tap is not None:
+            outer.tapped = inner.tapped = TappedConnection(self._tap, client, server, is_new=True)
 
-    def _give_up_oldest_handshake(self, port: _Port) -> None:
+    def _give_up_oldest_handshake(self, port: RelayedPort) -> None:
         """Make room in a full port. Raises OSError if all its connections are established."""
         for server in port.servers:
-            if not _is_connected(server):
+            if not has_connected(server):
                 self._close(server, resets=True)
                 return
         raise OSError(errno.EMFILE, "the port has too many clients")
 
-    def _forward(self, end: _End) -> None:
+    def _forward(self, end: End) -> None:
         """Read from an end, and write to its peer. Raises OSError."""
         try:
-            if end.is_bulk and (pipe := self._take_pipe()) is not None:
+            if end.is_bulk and end.tapped is None and (pipe := self._take_pipe()) is not None:
                 self._splice(end, pipe)
                 return
             data = os.read(end.fd, READ_BYTES)
@@ -248,6 +240,9 @@ class Relay:
             end.is_connected = True
         if self._barrier:
             wait_for_folder_sync(self._barrier)
+        if end.tapped is not None:
+            self._record_and_forward(end, end.tapped, data)
+            return
         if not data:
             end.has_ended = True
             self._flush(end)
@@ -261,7 +256,16 @@ class Relay:
             end.unsent = data[written:]
             self._update_events(end)
 
-    def _splice(self, end: _End, pipe: Pipe) -> None:
+    def _record_and_forward(self, end: End, tapped: TappedConnection, data: bytes) -> None:
+        tapped.record_read(end.socket, data)
+        end.unsent, end.has_ended = end.unsent + data, not data
+        try:
+            self._flush(end)
+        finally:
+            if data:
+                tapped.check_write(end.peer.socket)
+
+    def _splice(self, end: End, pipe: Pipe) -> None:
         try:
             moved = os.splice(end.fd, pipe[1], PIPE_BYTES, flags=os.SPLICE_F_NONBLOCK)
         except OSError:
@@ -272,7 +276,7 @@ class Relay:
         end.is_bulk, end.has_ended = moved >= READ_BYTES, not moved
         self._flush(end)
 
-    def _flush(self, end: _End) -> None:
+    def _flush(self, end: End) -> None:
         """Write what was read from an end to its peer, and then pass on its EOF. Raises OSError."""
         peer = end.peer
         with contextlib.suppress(BlockingIOError):
@@ -283,22 +287,23 @@ class Relay:
         if end.pipe is not None and not end.piped:
             self._free_pipes.append(end.pipe)
             end.pipe = None
-        if end.has_ended and not end.is_passed_on:
+        if end.has_ended and not (end.unsent or end.is_passed_on):
             if peer.is_passed_on:
                 self._close(end, resets=False)
                 return
-            if _is_connected(peer):  # a shutdown would abort the handshake
+            if has_connected(peer):  # a shutdown would abort the handshake
                 end.is_passed_on = True
                 peer.socket.shutdown(socket.SHUT_WR)
             elif error := peer.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 raise OSError(error, os.strerror(error))
         self._update_events(end)
 
-    def _update_events(self, either: _End) -> None:
+    def _update_events(self, either: End) -> None:
         """Read an end only while its peer has taken everything, which passes back pressure on."""
         for end in either, either.peer:
             peer = end.peer
-            events = 0 if end.has_ended or end.unsent or end.piped else _READABLE
+            is_full = len(end.unsent) > (0 if end.tapped is None else READ_AHEAD_BYTES)
+            events = 0 if end.has_ended or is_full or end.piped else _READABLE
             if peer.unsent or peer.piped or (peer.has_ended and not peer.is_passed_on):
                 events |= _WRITABLE
             if events == end.events:
@@ -311,9 +316,11 @@ class Relay:
                 self._poll.register(end.fd, events)
             end.events = events
 
-    def _close(self, either: _End, *, resets: bool) -> None:
+    def _close(self, either: End, *, resets: bool) -> None:
         if self._ends.get(either.fd) is not either:
             return
+        if either.tapped is not None:
+            either.tapped.record_end()
         for end in either, either.peer:
             del self._ends[end.fd]
             end.port.servers.pop(end, None)
@@ -323,7 +330,7 @@ class Relay:
                 os.close(end.pipe[0])
                 os.close(end.pipe[1])
             if resets and not end.peer.is_passed_on:
-                _reset(end.socket)
+                reset(end.socket)
             else:
                 end.socket.close()
 
@@ -340,18 +347,3 @@ class Relay:
         with contextlib.suppress(OSError):  # a smaller pipe is only slower
             fcntl.fcntl(pipe[1], fcntl.F_SETPIPE_SZ, PIPE_BYTES)
         return pipe
-
-
-def _is_connected(end: _End) -> bool:
-    """Return whether an end's handshake is over, and remember it."""
-    if not end.is_connected:
-        with contextlib.suppress(OSError):
-            end.socket.getpeername()
-            end.is_connected = True
-    return end.is_connected
-
-
-def _reset(opened: socket.socket) -> None:
-    with contextlib.suppress(OSError):
-        opened.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
-    opened.close()

@@ -62,6 +62,8 @@ class HostOverview(msgspec.Struct, frozen=True, kw_only=True):
     networks: dict[str, NetworkOverview] = {}
     services: dict[str, int | None] = {}
     """Service -> desired number of replicas; None if the service is not replicated."""
+    virtual_addresses: dict[str, str] = {}
+    """Address -> its service."""
     ports: tuple[PortOverview, ...] = ()
 
 

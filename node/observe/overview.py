@@ -60,6 +60,11 @@ class HostOverviewBuilder:
                 for network in networks
                 if _should_show_network(network, sent)
             },
+            virtual_addresses={
+                address.partition("/")[0]: service.spec.name
+                for service in swarm.view.services.by_id.values()
+                for address in service.virtual_addresses.values()
+            },
             services={
                 name: mode.replicated.replicas if mode.replicated else None for name, mode in modes.items()
             },

@@ -19,6 +19,7 @@
 | load      |                  | a period, and the bytes and drops of each link, port and pair      |
 | timing    | all              | an error or none, while calls are followed                         |
 | calls     |                  | their links, ports and pairs, their count, and some durations      |
+| untimed   | SUBJECT or all   | sentences on the calls that are not counted                        |
 | left_out  |                  | how many watched packets are not in the journal                    |
 
 A keyed record stays in effect until the next one with the same kind and key. A null value deletes it.

@@ -16,7 +16,7 @@ from .choice import CallChooser
 from .link import Link
 from .marks import CallMarks
 from .relay import RelayEnd
-from .reports import Closed, Withheld
+from .reports import Closed, Unread, Withheld
 from .stream import Stream
 
 LINGER_S = 2.0
@@ -58,6 +58,8 @@ class FollowedConnection:
         self.relay: tuple[RelayEnd, RelayEnd] | None = None
         """The ends that talk to the caller and to the callee, while frames do not pass."""
         self._heard_at = self._caller_data_at = link.opened
+        self._unacknowledged_since: float | None = None
+        """When the caller got the first of the callee's segments that it has not acknowledged yet."""
         self.wakes_at = math.inf
         """When advance() must be called next."""
         self.is_over = self.has_lost_track = False
@@ -77,12 +79,16 @@ class FollowedConnection:
             return True
         if head.flags & tcp.RST:
             own.is_sender_gone, data, closing = True, b"", tcp.RST
+            if is_from_caller:
+                self._report_if_unread(head)
         else:
             own.window, acknowledged = head.window, other.position_of(head.acknowledgment)
             if self.relay is None and (acknowledged > other.received or own.is_full):
                 self.is_over = self.has_lost_track = True
                 return False
             other.acknowledge(acknowledged)
+            if is_from_caller and acknowledged >= other.sent:
+                self._unacknowledged_since = None
             data, is_last = own.receive(head)
             closing = tcp.FIN if is_last else 0
         if data or closing:
@@ -95,10 +101,18 @@ class FollowedConnection:
         else:
             self.link.report_packet(now, has_data=False)
         if self.relay is None:
-            self.is_over = own.is_sender_gone or (own.is_finished and other.is_finished)
+            is_done = own.is_finished and other.is_finished and self._unacknowledged_since is None
+            self.is_over = own.is_sender_gone or is_done
             return False
         self.advance(now)
         return True
+
+    def _report_if_unread(self, reset: TcpHeaderFields) -> None:
+        """A stack resets what comes for a closed socket, without acknowledging it (RFC 9293, 3.6.1)."""
+        acknowledged = self._replies.position_of(reset.acknowledgment)
+        has_taken_all = reset.flags & tcp.ACK and acknowledged >= self._replies.sent
+        if self._unacknowledged_since is not None and not has_taken_all:
+            self.link.report(Unread(self.link.number, self._unacknowledged_since))
 
     def _observe_handshake(self, head: TcpHeaderFields, now: float, *, is_from_caller: bool) -> None:
         if self.link.is_accepted or not head.flags & tcp.SYN:
@@ -114,6 +128,7 @@ class FollowedConnection:
         self._replies.window = head.window >> self._replies.window_scale
         if head.window_scale is None:
             self._requests.window_scale = 0
+        self._unacknowledged_since = now
         self.link.identify(self._reader.protocol, now)
 
     def _read_request(self, piece: _Piece, data: bytes, faults: Sequence[CallChooser]) -> None:
@@ -162,7 +177,9 @@ class FollowedConnection:
 
     def _report_delivery(self, piece: _Piece, now: float) -> None:
         self.link.report_events(piece.events, now)
-        self.link.report_packet(now, has_data=piece.has_data)
+        self.link.report_packet(now, has_data=piece.has_data, is_reply=True)
+        if piece.has_data and self._unacknowledged_since is None:
+            self._unacknowledged_since = now
         if piece.closing:
             self.link.report(Closed(self.link.number, now, is_by_caller=False))
 

@@ -61,8 +61,8 @@ class Link:
             self._data_at = self._packet_at = now
             self.report(Read.of_event(self.number, now, event))
 
-    def report_packet(self, now: float, *, has_data: bool) -> None:
+    def report_packet(self, now: float, *, has_data: bool, is_reply: bool = False) -> None:
         """Report that a packet has passed, unless a recent report shows that."""
         if now >= (self._data_at + DATA_REPORT_S if has_data else self._packet_at + PACKET_REPORT_S):
             self._packet_at, self._data_at = now, now if has_data else self._data_at
-            self.report(Carried(self.number, now, has_data))
+            self.report(Carried(self.number, now, has_data, is_reply))

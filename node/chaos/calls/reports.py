@@ -28,6 +28,19 @@ class Opened(_Report, frozen=True):
     callee_end: tuple[bytes, int]
 
 
+class MachineOpened(_Report, frozen=True):
+    """A client on the real machine has connected to a host's port (node/keeper/relay_tap.py)."""
+
+    called: tuple[bytes, int]
+    """The host's LAN address, and the port on the real machine."""
+
+
+class PortClosed(_Report, frozen=True):
+    """A port of the real machine has closed, so that its clients are refused unseen."""
+
+    port: int
+
+
 class Identified(_Report, frozen=True):
     """The node has learned more about a connection."""
 
@@ -40,6 +53,7 @@ class Carried(_Report, frozen=True):
     """A packet has passed that caused no other report."""
 
     has_data: bool
+    is_reply: bool = False
 
 
 class Read(_Report, frozen=True):
@@ -79,6 +93,10 @@ class Closed(_Report, frozen=True):
     is_by_caller: bool
 
 
+class Unread(_Report, frozen=True):
+    """What has come from the callee since ``at`` has found the caller's socket closed."""
+
+
 class Forgotten(_Report, frozen=True):
     """No further report about the connection follows."""
 
@@ -87,4 +105,17 @@ class Missed(_Report, frozen=True):
     """The node has lost track of a connection."""
 
 
-type Report = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed | Withheld
+type Report = (
+    Opened
+    | MachineOpened
+    | PortClosed
+    | Identified
+    | Carried
+    | Read
+    | Hit
+    | Withheld
+    | Closed
+    | Unread
+    | Forgotten
+    | Missed
+)

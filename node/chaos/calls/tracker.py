@@ -45,16 +45,15 @@ type Reader = Callable[[Report], None]
 class CallReaders:
     """The receivers of a node's reports. While there is one, all connections are followed."""
 
-    def __init__(self, on_change: Callable[[], None], links: Callable[[], list[Link]]) -> None:
-        self._on_change, self._links = on_change, links
+    def __init__(self, on_change: Callable[[], None], introductions: Callable[[], list[Report]]) -> None:
+        self._on_change, self._introductions = on_change, introductions
         self.attached: list[Reader] = []
 
     def attach(self, reader: Reader) -> None:
         """Pass all reports to ``reader``, beginning with those that introduce the followed connections."""
         self.attached = [*self.attached, reader]
-        for link in self._links():
-            reader(link.opening())
-            reader(link.identity(link.opened))
+        for report in self._introductions():
+            reader(report)
         self._on_change()
 
     def detach(self, reader: Reader) -> None:
@@ -81,7 +80,7 @@ class CallTracker:
     """Called when the tracker needs the frames of other ports than before."""
 
     def __post_init__(self) -> None:
-        self.readers = CallReaders(self._on_change, self._links)
+        self.readers = CallReaders(self._on_change, self._introductions)
         self.relayed: dict[Key, Timer | None] = {}
         """The connections whose frames must be intercepted even without a fault, with their timers."""
         self._faults: dict[FaultApplier, CallChooser] = {}
@@ -100,6 +99,9 @@ class CallTracker:
             *(followed.link for followed in self._connections.values()),
             *filter(None, self._flows.values()),
         ]
+
+    def _introductions(self) -> list[Report]:
+        return [report for link in self._links() for report in (link.opening(), link.identity(link.opened))]
 
     def _is_wanted(self, names: tuple[str, ...]) -> bool:
         return bool(names and (self.readers.attached or not self._targets.isdisjoint(names)))

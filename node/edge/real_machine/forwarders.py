@@ -19,6 +19,7 @@ from ...tasks import TaskScope, report_unexpected_exception
 from ..oci.runtime import CrunRuntime
 from ..sockets.port_forwarding import Connect, Forwarder, TcpForwarder, UdpForwarder
 from .stack import KernelStack
+from .tap import RelayTap
 
 
 class LanForwarders:
@@ -30,6 +31,7 @@ class LanForwarders:
         self.is_emulated = False
         """Whether this machine has turned out to run no real programs."""
         self.tcp_ports: dict[_RelayedPort, None] = {}
+        self.tap = RelayTap(lan.station.host_address)
         self._keys = itertools.count(1)
         self._starting = asyncio.Lock()
         self._tasks = TaskScope(report_unexpected_exception)
@@ -63,6 +65,7 @@ class LanForwarders:
                 try:
                     keeper = await self._runtime.get_or_start_keeper()
                     self.stack = await KernelStack.start(keeper, self._lan, self._on_stack_lost)
+                    self.tap.use_relay(self.stack.start_tap)
                 except TimedOut:
                     continue  # the machine is slow, and a client's own timeout ends its wait
                 except NodeError as error:
@@ -72,6 +75,7 @@ class LanForwarders:
 
     def _on_stack_lost(self) -> None:
         self.stack = None
+        self.tap.use_relay(None)
         self._update_ports()
 
     def _update_ports(self) -> None:
@@ -86,6 +90,7 @@ class LanForwarders:
     async def close(self) -> None:
         """End the stack, because the node ends."""
         await self._tasks.close()
+        self.tap.use_relay(None)
         if self.stack is not None:
             self.stack.close()
             self.stack = None

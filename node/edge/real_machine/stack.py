@@ -112,6 +112,10 @@ class KernelStack:
             message | {"hides_resets": opened.hides_resets}, [listener.fileno() for listener in listeners]
         )
 
+    def start_tap(self, records: socket.socket) -> None:
+        """Have the relay record its connections in a socket, until the other end is closed."""
+        self._send({"tap": True}, [records.fileno()])
+
     def stop_serving(self, key: int, *, ends_all: bool) -> None:
         """Have the relay close a port's sockets. This blocks briefly, so that the port is free afterwards."""
         self._send({"close": key, "ends_all": ends_all}, ())

@@ -2,7 +2,7 @@
 
 Such a follower (shoal/cluster/calls/follower.py) listens at a Unix socket in the node's folder
 call-followers. The node connects to it, and not the other way round, so that a restarted node follows calls
-before any container runs.
+before any container runs. A follower that wants the real machine's calls gets them over a second connection.
 """
 
 import asyncio
@@ -12,8 +12,8 @@ from pathlib import Path
 import msgspec
 
 from ...chaos.calls.reports import Missed, Report
-from ...chaos.calls.tracker import CallReaders, CallTracker
-from .follower_files import FOLLOWERS, short_socket_path
+from ...chaos.calls.tracker import CallReaders
+from .follower_files import FOLLOWERS, WITH_MACHINE, short_socket_path
 
 BATCH_S = 0.015
 UNSENT_BYTES_MAX = 16 << 20
@@ -73,25 +73,31 @@ class _Follower:
 class CallReportSender:
     """Connects a node to the followers in its directory. It does nothing while there are none."""
 
-    def __init__(self, directory: Path, calls: CallTracker) -> None:
-        self._folder, self._readers = directory / FOLLOWERS, calls.readers
-        self._followers: dict[Path, _Follower] = {}
+    def __init__(self, directory: Path, of_containers: CallReaders, of_machine: CallReaders) -> None:
+        self._folder = directory / FOLLOWERS
+        self._patterns = {of_containers: "*.sock", of_machine: f"*{WITH_MACHINE}"}
+        self._followers: dict[tuple[Path, CallReaders], _Follower] = {}
         self.connect_to_new_followers()
 
     def connect_to_new_followers(self) -> None:
         """Begin to report to each new follower, and delete the sockets of dead ones. Raises OSError."""
         self._followers = {
-            path: follower for path, follower in self._followers.items() if not follower.is_closed
+            key: follower for key, follower in self._followers.items() if not follower.is_closed
         }
-        for path in sorted(set(self._folder.glob("*.sock")) - self._followers.keys()):
-            with socket.socket(socket.AF_UNIX) as connecting, short_socket_path(path) as address:
-                connecting.setblocking(False)
-                try:
-                    connecting.connect(address)
-                except ConnectionRefusedError, FileNotFoundError:
-                    path.unlink(missing_ok=True)
-                else:
-                    self._followers[path] = _Follower(connecting.dup(), self._readers)
+        for readers, pattern in self._patterns.items():
+            for path in sorted(self._folder.glob(pattern)):
+                if (path, readers) not in self._followers:
+                    self._connect(path, readers)
+
+    def _connect(self, path: Path, readers: CallReaders) -> None:
+        with socket.socket(socket.AF_UNIX) as connecting, short_socket_path(path) as address:
+            connecting.setblocking(False)
+            try:
+                connecting.connect(address)
+            except ConnectionRefusedError, FileNotFoundError:
+                path.unlink(missing_ok=True)
+            else:
+                self._followers[path, readers] = _Follower(connecting.dup(), readers)
 
     def close(self) -> None:
         """Send the last reports, and disconnect."""

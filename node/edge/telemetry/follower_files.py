@@ -12,6 +12,8 @@ from ...model.output_events import Named, OutputEvent
 
 FOLLOWERS = "call-followers"
 """The folder of the sockets to which call_reports.py sends."""
+WITH_MACHINE = ".machine.sock"
+"""The suffix of a follower that also wants the calls of the real machine's clients, timed at their end."""
 JOURNALS = "output-journals"
 """The folder of the files to which output_journal.py appends."""
 FILE_BYTES_MAX = 1 << 30

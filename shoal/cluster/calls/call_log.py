@@ -2,7 +2,7 @@
 
 import math
 from bisect import bisect_left, bisect_right, insort
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
 
@@ -17,6 +17,8 @@ UNFINISHED_MAX = 16_384
 """The most calls of one connection that can still be updated."""
 HALF_CLOSE_S = 0.05
 """A caller has not given up if its FIN is this close to its request, or to the reply."""
+PROMPT_S = 0.1
+"""A caller has connected for a call if it sends it so soon after it could. A pool connects in advance."""
 
 _began = attrgetter("began")
 
@@ -31,10 +33,26 @@ class _Followed:
     latest: tuple[int, Call] | None = None
     """The latest call and its number. Its request may end after its reply."""
     is_callee_done: bool = False
+    is_connecting: bool = True
+    """Whether the caller has done nothing yet but connect and log in, without a pause."""
+
+    def begin(self, number: int, call: Call) -> None:
+        connection = self.connection
+        self.is_connecting &= call.began <= connection.ready + PROMPT_S
+        if self.is_connecting:
+            call.connecting_s = call.began - connection.opened
+            if self.latest is not None:
+                self.latest[1].prepares_next = True
+        self.is_connecting &= call.is_setup and call.kind.upper() != "PING"
+        self.calls[number], self.latest, connection.has_calls = call, (number, call), True
+
+    def forget(self, at: float, *, is_by_caller: bool) -> None:
+        self.close(at, is_by_caller=is_by_caller)
+        self.connection.is_forgotten = True
 
     def close(self, at: float, *, is_by_caller: bool) -> None:
         if self.connection.closed is None:
-            self.connection.closed = at
+            self.connection.closed, self.connection.is_closed_by_callee = at, not is_by_caller
         self.is_callee_done |= not is_by_caller
         for call in self.calls.values():
             _give_up(call, at, is_by_caller=is_by_caller)
@@ -54,6 +72,11 @@ class CallLog:
         self._holders: dict[bytes, str] = {}
         """The container that has last had each address."""
         self._lost_until = -math.inf
+        self.on_entry: Callable[[Call | Connection], None] = lambda entry: None
+        """Called once with each new call and connection."""
+        self.closed_ports: set[int] = set()
+        """The ports of this machine that have been closed at some time."""
+        self.has_missed_reports = False
 
     def calls_between(self, since: float, until: float = math.inf) -> list[Call]:
         """Return the calls that began in a period, including its ends, oldest first."""
@@ -81,6 +104,8 @@ class CallLog:
         for connection in self._connections:
             connection.opened -= now
             connection.last_packet -= now
+            connection.ready -= now
+            connection.unread_since = shifted(connection.unread_since)
             connection.used, connection.closed = shifted(connection.used), shifted(connection.closed)
 
     def record(self, node: Hashable, report: reports.Report, at: float) -> None:
@@ -89,11 +114,27 @@ class CallLog:
         if isinstance(report, reports.Opened):
             self._open(key, report, at)
             return
-        followed = self._followed.get(key)
-        if isinstance(report, reports.Missed) and (followed or not report.connection):
+        if isinstance(report, reports.MachineOpened):
+            address, port = report.called
+            connection = Connection(caller=self._outside, callee="", address=address, port=port)
+            connection.is_from_machine = True
+            self._add_connection(key, connection, at)
+        elif isinstance(report, reports.PortClosed):
+            self.closed_ports.add(report.port)
+        elif isinstance(report, reports.Missed) and not report.connection:
             self._lost_until = max(self._lost_until, at)
-        if followed is None:
-            return
+            self._lose_track_of(node)
+        elif (followed := self._followed.get(key)) is not None:
+            self._update(key, followed, report, at)
+
+    def _lose_track_of(self, node: Hashable) -> None:
+        self.has_missed_reports = True
+        for (reporter, _), followed in self._followed.items():
+            followed.connection.has_lost_track |= reporter == node
+
+    def _update(
+        self, key: tuple[Hashable, int], followed: _Followed, report: reports.Report, at: float
+    ) -> None:
         connection = followed.connection
         match report:
             case reports.Read():
@@ -101,7 +142,11 @@ class CallLog:
                 self._apply_event(followed, report.event, at)
             case reports.Carried():
                 connection.last_packet, connection.used = at, at if report.has_data else connection.used
+                if report.has_data and report.is_reply:
+                    connection.ready = at
             case reports.Identified():
+                if report.is_accepted and not (connection.is_accepted or connection.is_from_machine):
+                    connection.ready = at  # this machine accepts its clients at once
                 connection.protocol, connection.is_accepted = report.protocol, report.is_accepted
                 if callee := self._known_name(report.callees):
                     connection.callee, connection.callee_container = self._services[callee], callee
@@ -111,16 +156,22 @@ class CallLog:
                 followed.calls[report.reply.number].reply = report.reply
             case reports.Closed():
                 followed.close(at, is_by_caller=report.is_by_caller)
-            case reports.Forgotten() | reports.Missed():
-                self._followed.pop(key).close(at, is_by_caller=True)
+            case reports.Unread() if connection.unread_since is None:
+                connection.unread_since = at
+            case reports.Forgotten():
+                self._followed.pop(key).forget(at, is_by_caller=True)
+            case reports.Missed():
+                self._lost_until, connection.has_lost_track = max(self._lost_until, at), True
+                self._followed.pop(key).forget(at, is_by_caller=True)
 
     def record_end_of_node(self, node: Hashable, at: float, *, is_loss: bool = False) -> None:
         """Close the connections of a node that has ended; with ``is_loss``, only its reports have."""
         if is_loss:
             self._lost_until = math.inf
+            self._lose_track_of(node)
         for key in [key for key in self._followed if key[0] == node]:
             followed = self._followed.pop(key)
-            followed.close(at, is_by_caller=bool(followed.connection.caller_container))
+            followed.forget(at, is_by_caller=bool(followed.connection.caller_container))
 
     def _known_name(self, names: Sequence[str]) -> str:
         return next((name for name in names if name in self._services), "")
@@ -142,11 +193,14 @@ class CallLog:
             address=report.callee_end[0],
             port=report.callee_end[1],
             caller_port=report.caller_end[1],
-            opened=at,
-            last_packet=at,
         )
+        self._add_connection(key, connection, at)
+
+    def _add_connection(self, key: tuple[Hashable, int], connection: Connection, at: float) -> None:
+        connection.opened = connection.last_packet = connection.ready = at
         self._followed[key] = _Followed(connection)
         self._connections.append(connection)
+        self.on_entry(connection)
         if len(self._connections) > CONNECTIONS_MAX:
             self._evict_connections(at)
 
@@ -157,6 +211,8 @@ class CallLog:
         evicted = set(by_age[: CONNECTIONS_MAX // 10])
         ends = (now if connection.closed is None else connection.closed for connection in evicted)
         self._lost_until = max(self._lost_until, *ends)
+        for connection in evicted:
+            connection.has_lost_track |= not connection.is_forgotten
         self._connections = [connection for connection in self._connections if connection not in evicted]
         self._followed = {
             key: followed for key, followed in self._followed.items() if followed.connection not in evicted
@@ -165,18 +221,21 @@ class CallLog:
     def add_call(self, call: Call) -> None:
         """Add a call at the place of its beginning."""
         insort(self._calls, call, key=_began)
+        self.on_entry(call)
         if len(self._calls) > CALLS_MAX:
             self._lost_until = max(self._lost_until, self._calls[CALLS_MAX // 10 - 1].began)
             del self._calls[: CALLS_MAX // 10]
 
     def _apply_event(self, followed: _Followed, event: events.CallEvent, at: float) -> None:
         calls = followed.calls
+        if isinstance(event, events.ReplyEnded | events.Pushed):
+            followed.connection.ready = at
         if isinstance(event, events.RequestBegan):
-            call = calls[event.number] = Call(connection=followed.connection, kind=event.kind, began=at)
+            call = Call(connection=followed.connection, kind=event.kind, began=at)
             call.is_write, call.is_blocking, call.is_setup = event.is_write, event.is_blocking, event.is_setup
             call.is_effect_unknown, call.repeat = event.is_effect_unknown, event.repeat
             call.key_digest, call.lifetime_s = event.key_digest, event.lifetime_s
-            followed.latest = event.number, call
+            followed.begin(event.number, call)
             self.add_call(call)
             if followed.is_callee_done:
                 _give_up(call, at, is_by_caller=False)

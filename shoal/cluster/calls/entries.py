@@ -52,6 +52,19 @@ class Connection:
     """When it last carried any packet, such as a keepalive. This can be up to a second too early."""
     closed: float | None = None
     """When either end first sent a FIN or a reset, or the caller's container ended."""
+    is_closed_by_callee: bool = False
+    """Whether the callee was the first end to close."""
+    is_from_machine: bool = False
+    """Whether it is seen at the socket of a client on this machine. Then the callee is unknown."""
+    has_calls: bool = False
+    ready: float = 0.0
+    """When the caller was last free to send: the end of its connect, or the callee's latest data."""
+    unread_since: float | None = None
+    """From when on the callee's packets have found the caller's socket closed."""
+    is_forgotten: bool = False
+    """Whether no further report about it can come."""
+    has_lost_track: bool = False
+    """Whether reports about it are missing, so that its open calls have no known outcome."""
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -65,6 +78,10 @@ class Call:
     connection: Connection
     kind: str
     began: float
+    connecting_s: float = 0.0
+    """If the caller has connected for this call: for how long before ``began``, including its login."""
+    prepares_next: bool = False
+    """Whether it is such a login, and so a part of the next call's ``connecting_s``."""
     is_write: bool = False
     is_blocking: bool = False
     is_setup: bool = False

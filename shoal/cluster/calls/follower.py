@@ -69,10 +69,13 @@ class _NodeReports(asyncio.Protocol):
 
 
 class CallFollower:
-    """Logs the calls of all containers of a cluster on this machine, also after a node's restart."""
+    """Logs the calls of all containers of a cluster on this machine, also after a node's restart.
 
-    def __init__(self, testbed: FollowedHosts, log: CallLog) -> None:
-        self._testbed, self._log = testbed, log
+    With ``with_machine``, the log also gets the calls of this machine's clients, as they see them.
+    """
+
+    def __init__(self, testbed: FollowedHosts, log: CallLog, *, with_machine: bool = False) -> None:
+        self._testbed, self._log, self._with_machine = testbed, log, with_machine
         self._opened = ExitStack()
 
     async def start(self) -> None:
@@ -80,7 +83,9 @@ class CallFollower:
         accept = partial(_NodeReports, self._testbed, self._log, self._opened)
         try:
             for host in self._testbed.hosts.values():
-                listening = listen_for_call_reports(host.config.directory, self._opened)
+                listening = listen_for_call_reports(
+                    host.config.directory, self._opened, with_machine=self._with_machine
+                )
                 server = await asyncio.get_running_loop().create_unix_server(accept, sock=listening)
                 self._opened.callback(server.close)
             for _, client in list(self._testbed.reachable_node_clients()):

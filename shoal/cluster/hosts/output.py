@@ -16,6 +16,7 @@ from shoal.node.edge.telemetry.follower_files import (
     FOLLOWERS,
     JOURNALS,
     UNTIMED,
+    WITH_MACHINE,
     Closed,
     Resumed,
     append,
@@ -31,15 +32,21 @@ def _new_follower_path(folder: Path) -> Path:
     return folder / f"{os.getpid()}-{secrets.token_hex(4)}.new"
 
 
-def listen_for_call_reports(directory: Path, opened: ExitStack) -> socket.socket:
-    """Open a socket to which a node reports calls, until ``opened`` closes. Raises OSError."""
+def listen_for_call_reports(
+    directory: Path, opened: ExitStack, *, with_machine: bool = False
+) -> socket.socket:
+    """Open a socket to which a node reports calls, until ``opened`` closes. Raises OSError.
+
+    With ``with_machine``, it also gets the calls of this machine's clients, as they see them.
+    """
     path = _new_follower_path(directory / FOLLOWERS)
     # An asyncio server looks its address up again when it closes.
     address = opened.enter_context(short_socket_path(path))
     listening = opened.enter_context(
         socket.create_server(address, family=socket.AF_UNIX, backlog=socket.SOMAXCONN)
     )
-    opened.callback(path.rename(path.with_suffix(".sock")).unlink, missing_ok=True)
+    suffix = WITH_MACHINE if with_machine else ".sock"
+    opened.callback(path.rename(path.with_suffix(suffix)).unlink, missing_ok=True)
     return listening
 
 

@@ -108,7 +108,7 @@ export class Plots {
       .map(({ from, until }) => ({ from: Math.max(from, axis.begin), until: until - REPORTED_S }));
     const periods = withFigures(periodsOf(axis.begin, end, axis.faults), steps, points, measured);
     return html`<div class="chart">${this.#faultRows()} ${loadCurves(view, steps, subject.ways).map(curveRows)}
-        ${about.run ? nothing : this.#callRows(page, view, points, measured)} ${axis.ticks()}</div>
+        ${about.run ? nothing : this.#callRows(page, view, subject, points, measured)} ${axis.ticks()}</div>
       ${sheetTable(periodSheet(view, subject, periods, unseen), "Periods")} ${view.notes.map((note) => html`<p class="soft">${note}</p>`)}`;
   }
 
@@ -135,13 +135,14 @@ export class Plots {
       ${[...groupedBy(subjects, (subject) => subject.group)].map(([group, some]) => html`<optgroup label=${group}>${some.map(option)}</optgroup>`)}</select>`;
   }
 
-  #callRows(page, ofSubject, points, measured) {
+  #callRows(page, ofSubject, subject, points, measured) {
     const { about, journal } = page, timing = journal.at("timing", journal.now).get("all"), canTime = about.origin === null && !about.is_remote;
-    const view = { ...ofSubject, notes: sampleNotes(points, "The percentiles are those of that sample.") };
+    const untimed = journal.at("untimed", journal.now), lacking = [subject.key, "all"].flatMap((key) => untimed.get(key) ?? []);
+    const view = { ...ofSubject, notes: [...lacking, ...sampleNotes(points, "The percentiles are those of that sample.")] };
     const toggle = html`<button aria-pressed=${page.timesCalls} @click=${() => page.timeCalls(!page.timesCalls)}>${page.timesCalls ? "Stop measuring" : "Measure calls"}</button>`;
     const [look, note] = !canTime ? ["soft", "Calls are measured in a live cluster on this machine, and in the report of a run."]
       : timing?.error ? ["bad", timing.error]
-      : timing ? ["cost", `All packets leave the kernel's fast path while calls are measured: large transfers are slower.${points.length ? "" : " No call has been seen here yet."}`]
+      : timing ? ["cost", `All packets leave the kernel's fast path while calls are measured: large transfers are slower.${points.length || lacking.length ? "" : " No call has been seen here yet."}`]
       : ["soft", "Measuring calls takes all packets off the kernel's fast path, so large transfers get slower. The plots above do not."];
     return html`${durationRows(view, points, canTime ? toggle : nothing, html`<span></span><p class=${look}>${note}</p>${noteRows(view.notes)}`)}
       ${points.length ? callCurves(view, secondsOf(points, measured)).map(curveRows) : nothing}`;

@@ -104,7 +104,7 @@ def test_calls_are_measured_only_on_request(page: Page, sh: Terminal) -> None:
     expect(plots).to_contain_text("5 succeeded")
     (row,) = (row for row in period_rows(page) if row["Calls"] == "5")
     assert "50" in row["Faults"]
-    assert 50 <= float(row["Median"].removesuffix(" ms")) < 200
+    assert float(row["Median"].removesuffix(" ms")) >= 100  # the connect and the request
     assert_accessible(page)
     button(page, "Stop measuring").click()
     expect(plots).to_contain_text("Measuring calls takes")
