@@ -85,6 +85,10 @@ class OtherValue(NoEffect):
         super().__init__("the register has another value")
 
 
+class Conflict(NoEffect):
+    """The server has aborted a transaction because of another one. That is no reason to leave the server."""
+
+
 class NotPrimary(NoEffect):
     """The server is a follower, which takes no writes, and whose reads lag by design."""
 

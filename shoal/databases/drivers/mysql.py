@@ -7,8 +7,8 @@ from pymysql.converters import encoders
 from shoal.databases.drivers.sql import Rows, SqlSession
 from shoal.databases.session import (
     AccessDenied,
+    Conflict,
     DatabaseMissing,
-    NoEffect,
     RoleHidden,
     StoreMissing,
     Value,
@@ -124,7 +124,7 @@ class MysqlSession(SqlSession):
     def _classified(self, error: Exception) -> Exception:
         # No error of a commit counts as a rollback, because plugins for replication reuse InnoDB's codes.
         if error.args[0] in CONFLICTS and self._is_in_transaction:
-            return NoEffect(self.describe_error(error))
+            return Conflict(self.describe_error(error))
         return AccessDenied(self.describe_error(error)) if error.args[0] in DENIED else error
 
     def describe_error(self, error: Exception) -> str:

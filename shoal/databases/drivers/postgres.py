@@ -5,6 +5,7 @@ from pg8000.native import Connection, DatabaseError, InterfaceError
 from shoal.databases.drivers.sql import Rows, SqlSession
 from shoal.databases.session import (
     AccessDenied,
+    Conflict,
     DatabaseMissing,
     LoginUnusable,
     NoEffect,
@@ -14,7 +15,7 @@ from shoal.databases.session import (
     Write,
 )
 
-ROLLED_BACK = ("40001", "40P01", "25006")
+ROLLED_BACK = {"40001": Conflict, "40P01": Conflict, "25006": NoEffect}
 """The SQLSTATEs serialization_failure, deadlock_detected and read_only_sql_transaction."""
 DENIED = ("28000", "28P01", "42501")
 """invalid_authorization_specification, invalid_password and insufficient_privilege."""
@@ -125,7 +126,7 @@ class PostgresSession(SqlSession):
         if fields.get("C") in DENIED:
             return AccessDenied(self.describe_error(error))
         if fields.get("C") in ROLLED_BACK and fields.get("V") != "FATAL":
-            return NoEffect(self.describe_error(error))
+            return ROLLED_BACK[fields["C"]](self.describe_error(error))
         return error
 
     def describe_error(self, error: Exception) -> str:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from shoal.databases.session import NoEffect, NotANumber, NotPrimary, OtherValue
+from shoal.databases.session import Conflict, NotANumber, NotPrimary, OtherValue
 from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
 from shoal.runs.ready_clients.client import ReadyClient
@@ -173,7 +173,7 @@ class OperationRunner:
                 # The other models can spread one operation over several servers.
                 server=client.program.server_of(result) if self._model.write_replaces else "",
                 is_at_follower=isinstance(result.error, NotPrimary),
-                is_conflict=request.function == TRANSACTION and type(result.error) is NoEffect,
+                is_conflict=isinstance(result.error, Conflict),
             )
         work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
         return await work(client, request, timeout_s)

@@ -13,7 +13,7 @@ import pytest
 
 from shoal.databases.catalog import HTTP, SYSTEMS
 from shoal.databases.credentials import Login
-from shoal.databases.session import AccessDenied, NoEffect, NotPrimary, Unconfirmed
+from shoal.databases.session import AccessDenied, Conflict, NoEffect, NotPrimary, OtherValue, Unconfirmed
 from shoal.judge import Outcome
 from shoal.runs.ready_clients import connection
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -124,7 +124,7 @@ async def check_conflict_of_transactions(server, connect):
         return kind_of(result)
 
     results = await asyncio.gather(*map(write_and_end, clients))
-    assert set(results) == {(Outcome.OK, type(None)), (Outcome.FAILED, NoEffect)}
+    assert set(results) == {(Outcome.OK, type(None)), (Outcome.FAILED, Conflict)}
 
 
 async def check_refusals_of_redis(server, connect):
@@ -163,7 +163,7 @@ async def test_a_client_tells_confirmed_failed_and_unknown_operations_apart(syst
             await check_conflict_of_transactions(server, connect)
 
         patient, impatient = connect(server), connect(server)
-        assert kind_of(await patient.write("cas", (1, 3))) == (Outcome.FAILED, NoEffect)
+        assert kind_of(await patient.write("cas", (1, 3))) == (Outcome.FAILED, OtherValue)
         assert await impatient.read() == 2, "no failed write has had an effect"
 
         while not server.is_stopped():

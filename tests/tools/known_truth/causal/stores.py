@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 from shoal.judge.by_model.terms import FinalState
 from shoal.runs.checks.workload_history import judge_workload
+from shoal.runs.workload.client import Client
 from shoal.runs.workload.moving import MovingClient, MovingClients
-from shoal.runs.workload.operations import Client
 from shoal.runs.workload.recording import WorkloadRecording
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -172,8 +172,9 @@ def play(behaviour: str, seed: int) -> Played:
     model = CausalModel(rng, keys=spec.key_count)
     recording = WorkloadRecording(spec, model, spec.name, 0, STEPS * STEP_S)
 
-    def connect(_replica: str) -> Any:
-        return SimpleNamespace(token=frozenset(), close=lambda: None)
+    def create(name: str, replica: str) -> Client:
+        program: Any = SimpleNamespace(token=frozenset(), close=lambda: None)
+        return Client(name, replica, {"": program})
 
     def perform(client: Any, request: Request, phase: Any) -> OperationResult:
         store.step += 1
@@ -198,14 +199,14 @@ def play(behaviour: str, seed: int) -> Played:
         return operation
 
     homes = spec.source_containers * spec.clients_per_container
-    shared = MovingClients(model, spec.source_containers, connect, rng)
-    clients = [MovingClient(home, shared) for home in homes]
+    shared = MovingClients(model, spec.source_containers, rng)
+    clients = [MovingClient(home, shared, create) for home in homes]
     for moving in rng.choices(clients, k=STEPS):
         moving.move_after(perform(moving.client, moving.choose_request(), "run"))
     store.step, store.is_over = store.step + STEPS, True
     for _ in range(STEPS):
         store.deliver()
     for name, key in itertools.product(store.replicas, model.keys_for_final_reads(recording.operations)):
-        perform(Client(name, name, connect(name)), Request("read", key=key), "final")
+        perform(create(name, name), Request("read", key=key), "final")
     recording.ending = FinalState(settle_s=STEPS * STEP_S, is_intact=True)
     return Played(judge_workload(recording), truth.is_wrong)
