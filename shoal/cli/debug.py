@@ -114,7 +114,10 @@ def debug_in_guest_kernel(
                     if at is not None:
                         seen.append((at, what))
                 case Played() as played:
-                    verdict = result_allowing_for_missing_features(played).verdict
+                    result = result_allowing_for_missing_features(played)
+                    if machine.computing is not None:
+                        result = machine.computing.with_doubts(result, played.time_limits)
+                    verdict = result.verdict
                     click.echo(f"The run is over: {verdict.word.upper()}")
                 case Data(packets) if file is not None and packets:
                     _write_capture(file, packets)

@@ -5,11 +5,13 @@ guest stands still until their CPU clocks have been read, so nothing here can ch
 """
 
 import os
+from collections.abc import Iterable
 from contextlib import suppress
 
 from shoal.node.edge.guest_loop import MARK_ADDRESS, MARK_BYTES
+from shoal.scenario.results.result import Result
 from shoal.system.machine import processes
-from shoal.testbed.computing import ComputingLog
+from shoal.testbed.computing import ComputingLog, TimeLimit
 
 _MARK = f"{MARK_ADDRESS:x}-{MARK_ADDRESS + MARK_BYTES:x}"
 
@@ -19,7 +21,7 @@ class GuestComputingMeter:
 
     def __init__(self, launcher: int, at: float) -> None:
         """Begin the first period at the virtual time ``at``."""
-        self.log = ComputingLog()
+        self._log = ComputingLog()
         self._kernel = max(processes.descendants(launcher), key=lambda pid: len(processes.children(pid)))
         self._cpu_s: dict[int, float] = {}
         """The last reading of each living process."""
@@ -30,8 +32,12 @@ class GuestComputingMeter:
     def end_period(self, at: float) -> None:
         """Book what the programs have used since the last call."""
         programs_s = max(self._programs_s, self._read_programs_s())
-        self.log.add(self._at, at, programs_s - self._programs_s)
+        self._log.add(self._at, at, programs_s - self._programs_s)
         self._at, self._programs_s = at, programs_s
+
+    def with_doubts(self, result: Result, limits: Iterable[TimeLimit]) -> Result:
+        """Return the result, in which each limit is undecided that the computing could break."""
+        return result.with_outcomes([*result.checks, *self._log.doubts_about(limits)])
 
     def _read_programs_s(self) -> float:
         """Return the CPU time of all programs so far, including those that have ended."""
@@ -44,5 +50,5 @@ class GuestComputingMeter:
                     self._shoal_s += used_s
         reaped = processes.usage_of_reaped_children(self._kernel)
         if reaped != self._reaped:  # Linux rounds their user time and their system time down to a tick
-            self.log.error_s = 2 * processes.TICK_S
+            self._log.error_s = 2 * processes.TICK_S
         return sum(self._cpu_s.values()) + reaped.cpu_s - self._shoal_s

@@ -241,7 +241,7 @@ class Experiment:
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         result = result_of(message, inputs, self._boot).with_files(files)
         if computing is not None:  # after the replay id, which CPU time must not change
-            result = result.with_outcomes([*result.checks, *computing.log.doubts_about(message.time_limits)])
+            result = computing.with_doubts(result, message.time_limits)
         notes = (*self._prepared.notes, *result.notes, *self._keep_files(result, written))
         result = structs.replace(result, notes=notes, has_random_latencies=draws_latencies(scenario, seed))
         self._last = result, message
