@@ -114,7 +114,7 @@ def _recovery_from(requests: Requests, fault: FaultEffect, next_start: float, us
     if fault.kind not in SLOWING:
         served_at = _end_of_stalls(requests, own, fault, usual.limit_s, served_at)
     if served_at == -math.inf:
-        return Recovery("undisturbed", 0.0)
+        return Recovery("no outage", 0.0)
     return Recovery("recovered", round(served_at - fault.at, 6))
 
 

@@ -12,7 +12,7 @@ VIRTUAL_TIME_NOTE = "on virtual time: computing is not counted"
 RANDOM_LATENCIES = ", and the seed has added random latencies"
 """What follows each of the two for a seed of a search."""
 
-type RecoveryState = Literal["recovered", "undisturbed", "not recovered", "no requests", "no fault"]
+type RecoveryState = Literal["recovered", "no outage", "not recovered", "no requests", "no fault"]
 
 LATE_S = 0.1
 """A request is late if it begins more than this after its time, and after the next one was due."""

@@ -63,7 +63,7 @@ def test_it_is_the_length_of_the_outage(loop, server_is, within_s):
 @pytest.mark.parametrize("errors", [0.0, 0.02])
 def test_the_usual_tail_and_the_usual_errors_are_no_outage(loop, errors):
     for seed in range(5):
-        assert recovery(loop, server(random.Random(seed), errors=errors)) == (0.0, "undisturbed")
+        assert recovery(loop, server(random.Random(seed), errors=errors)) == (0.0, "no outage")
 
 
 @every_loop
@@ -75,7 +75,7 @@ def test_slowness_is_no_outage(loop, kind, share):
     def answer(at):
         return USUAL_S + (0.4 if START <= at < START + 4 and rng.random() < share else 0.0), True
 
-    assert recovery(loop, answer, fault(START, START + 4, kind)) == (0.0, "undisturbed")
+    assert recovery(loop, answer, fault(START, START + 4, kind)) == (0.0, "no outage")
 
 
 @every_loop
