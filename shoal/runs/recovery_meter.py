@@ -12,7 +12,7 @@ from shoal.runs.checks.convergence import SwarmRecoveryCheck
 from shoal.runs.faults.record import FaultHistory
 from shoal.scenario.results.result import StepResult, SwarmRecoveryMeasurement
 from shoal.scenario.schema import model
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.step import FaultStep
 from shoal.testbed.interface import Testbed
 

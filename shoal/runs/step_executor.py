@@ -17,7 +17,8 @@ from shoal.runs.faults.lifecycle import LifecycleStepExecutor
 from shoal.runs.faults.record import Fault, FaultHistory, NodeInjection
 from shoal.runs.wait_step import WaitStepExecutor
 from shoal.scenario.schema import model
-from shoal.scenario.schema.fault_steps import PartitionStep, StoreMemberLostStep
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
 from shoal.scenario.schema.site_members import describe_outsiders, with_site_members
 from shoal.scenario.schema.step import FaultStep

@@ -34,12 +34,8 @@ from shoal.scenario.schema.model import ALLOWANCES, Scenario
 from shoal.scenario.schema.random_latencies import for_single_run
 from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.topology import InvalidSites, node_settings_of, topology_of
-from shoal.scripting.session import (
-    ScriptSession,
-    build_partial_scenario,
-    check_no_running_event_loop,
-    warn_without_raising,
-)
+from shoal.scripting.arguments import build_partial_scenario
+from shoal.scripting.session import ScriptSession, check_no_running_event_loop, warn_without_raising
 from shoal.scripting.swarm import Swarm
 from shoal.scripting.sweeps import narrowed_grid
 from shoal.scripting.unread_failures import UNREAD

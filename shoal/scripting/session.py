@@ -12,8 +12,6 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
-import msgspec
-
 from shoal.docker import api
 from shoal.docker.api import recognition
 from shoal.docker.api.errors import EngineApiError
@@ -27,9 +25,7 @@ from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
 from shoal.runs.background import is_background_step
 from shoal.runs.run import Run
-from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
 from shoal.scenario.files.paths import with_absolute_folders
-from shoal.scenario.files.typed_texts import with_typed_texts
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.declared import all_programs, is_python
@@ -40,12 +36,11 @@ from shoal.scenario.schema.replicas import expand_replicas_in_step
 from shoal.scenario.schema.roles import roles_of, step_role_problems
 from shoal.scenario.schema.site_members import site_names, steps_for_hosts, takes_sites
 from shoal.scenario.schema.targets import are_simultaneous, has_several_targets, split_by_target
-from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import step_problems
 from shoal.scenario.validation.needs import EngineFeature, simulator_problems, unmet_engine_requirements
 from shoal.scenario.validation.problems import expectation_problems, nodes_named_in_step
+from shoal.scripting.arguments import build_step
 from shoal.scripting.logs import LogLine, ScriptLogReader, log_lines
-from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
 from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
 from shoal.testbed.interface import Testbed, Unsupported
@@ -183,7 +178,7 @@ class ScriptSession:
         Raises ValueError for an invalid step. A step that fails raises Refused, Undecided, TimeoutError or
         AssertionError.
         """
-        built, replicas = _build_step(action, options), replicas_of(self.docker.containers)
+        built, replicas = build_step(action, options), replicas_of(self.docker.containers)
         steps = [each for step in self._for_hosts(built) for each in expand_replicas_in_step(step, replicas)]
         step = steps[0]
         if model.is_local_exec_step(step):
@@ -419,36 +414,3 @@ def _container_started_by(step: AnyStep) -> str:
     if isinstance(step, model.RunStep):
         return step.name
     return step.container if isinstance(step, model.StartStep | model.RestartStep) else ""
-
-
-def _build_step(action: str, options: dict[str, Any]) -> AnyStep:
-    """Build a step from its fields. Raises ValueError, which names fields as the Python API does."""
-    fields = {"do": action, "at": 0.0, **options}
-    try:
-        typed = with_typed_texts(fields, AnyStep)
-        step: AnyStep = msgspec.convert(typed, prepared(AnyStep), dec_hook=_decode_duration)
-    except msgspec.ValidationError as error:
-        reason = explain_step_error(error, fields).replace(
-            '"for"', '"seconds"'
-        )  # `for` is a keyword of Python
-        raise ValueError(f"{action}: {reason}") from None
-    return step
-
-
-def build_partial_scenario(call: str, fields: dict[str, Any]) -> model.Scenario:
-    """Build a partial scenario from ``fields``, which are top-level keys of a scenario file.
-
-    Raises ValueError for an invalid field. The message begins with ``call``, the method that the script
-    called.
-    """
-    plain = {"title": "", **fields}
-    try:
-        typed = with_typed_texts(plain, model.Scenario)
-        return msgspec.convert(typed, prepared(model.Scenario), dec_hook=_decode_duration)
-    except msgspec.ValidationError as error:
-        raise ValueError(f"{call}: {explain_error(error, plain)}") from None
-
-
-def _decode_duration(_kind: type[Any], value: object) -> Seconds:
-    """Decode a duration: a number of seconds, or text with a unit as in scenario files, such as "20ms"."""
-    return Seconds(value) if isinstance(value, int | float) else parse_seconds(value)

@@ -17,13 +17,9 @@ from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_pr
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.traffic import CLIENTS_MAX, traffic_problems
+from shoal.scripting.arguments import build_partial_scenario
 from shoal.scripting.container import Container
-from shoal.scripting.session import (
-    Refused,
-    ScriptSession,
-    build_partial_scenario,
-    raise_first_validation_error,
-)
+from shoal.scripting.session import Refused, ScriptSession, raise_first_validation_error
 from shoal.scripting.workload import Workload
 from shoal.testbed.interface import StepFailed, Unsupported
 

@@ -15,14 +15,8 @@ from shoal.cluster.record import ClusterError, require_live_cluster
 from shoal.node.chaos.impairments.agent import ClockSkew
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
-from shoal.scenario.schema.fault_steps import (
-    ClockSkewStep,
-    DelayStep,
-    LossStep,
-    NameServerSilentStep,
-    PartitionStep,
-    PortDeadStep,
-)
+from shoal.scenario.schema.fault_steps import ClockSkewStep, DelayStep, LossStep, PartitionStep
+from shoal.scenario.schema.host_fault_steps import NameServerSilentStep, PortDeadStep
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
 from shoal.system.advice.suggestions import suggested_command

@@ -14,7 +14,7 @@ from shoal.node.keeper.disk.requests import check_fuse_device
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.declared import all_programs
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.topology import topology_of

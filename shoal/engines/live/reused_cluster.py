@@ -12,7 +12,7 @@ from shoal.docker import api
 from shoal.docker.api.client import EngineClient
 from shoal.docker.api.errors import EngineApiError
 from shoal.engines.live.temporary import cluster_options_for, temporary_cluster
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import ExecStep, Scenario
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 

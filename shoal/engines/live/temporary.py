@@ -9,7 +9,7 @@ from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.docker.compose.networks import address_pool_settings
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.topology import node_settings_of
 

@@ -66,7 +66,8 @@ def _members(kind: inspect.Type) -> list[inspect.Type]:
 
 
 def _read_quantity(text: str, kind: inspect.Type) -> object:
-    for member in kind.types if isinstance(kind, inspect.UnionType) else (kind,):
+    members = kind.types if isinstance(kind, inspect.UnionType) else (kind,)
+    for member in members:
         if isinstance(member, inspect.Metadata) and (parse := (member.extra or {}).get(PARSER)):
             try:
                 return parse(text)

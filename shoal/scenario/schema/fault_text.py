@@ -3,7 +3,8 @@
 from shoal.node.chaos.faults import Direction, Scope
 from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault
-from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep, PartitionStep
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.host_fault_steps import BackendsKeptStep, FlowsKeptStep
 from shoal.scenario.schema.step import FaultStep
 
 _WITH_PEERS = {Direction.BOTH: " to and from ", Direction.OUTGOING: " to ", Direction.INCOMING: " from "}

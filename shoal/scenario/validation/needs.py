@@ -10,7 +10,8 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.declared import all_programs, container_specs_for_targets, is_python, node_names
-from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.site_members import hosts_named

@@ -9,7 +9,8 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX, ScenarioChaos
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.declared import container_specs_for_targets, is_python, node_names
-from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_ends_of

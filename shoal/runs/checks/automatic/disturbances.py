@@ -15,11 +15,8 @@ from shoal.runs.faults.record import Fault
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model, swarm_steps
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.schema.fault_steps import (
-    ClockSkewStep,
-    PartitionStep,
-    StoreMemberLostStep,
-)
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import hosts_parted_from_etcd
 from shoal.scenario.schema.step import FaultStep
 
