@@ -28,7 +28,6 @@ from shoal.runs.checks.parties import FailureCauseClassifier
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.runs.checks.table import run_checks
 from shoal.runs.checks.traffic_limits import with_extent_of_losses
-from shoal.runs.checks.true_times import with_doubts_about_times
 from shoal.runs.faults.effects import SystemUnderTest
 from shoal.runs.faults.first_start import FirstStart
 from shoal.runs.faults.record import FaultHistory
@@ -49,6 +48,7 @@ from shoal.runs.step_results import (
     report_step_start,
     report_swarm_recovery,
 )
+from shoal.runs.true_times import TimeAuditor
 from shoal.runs.wait_step import WaitStepExecutor
 from shoal.runs.workload.pace import interval_of_bursts
 from shoal.runs.workload.traffic import BackgroundTrafficRunner
@@ -111,6 +111,7 @@ class Run:
         self.watches.find_primary = self.traffic.stores.find_primary
         self.executor: StepExecutor = self._create_step_executor()
         self.lifecycle, self.lateness = self.executor.lifecycle, self.executor.lateness
+        self._times = TimeAuditor(testbed, self.tasks, self.lateness)
         self.parties.describe_lateness = self.lateness.describe
         self.lifecycle.tried_points.spared = scenario.spare
         self.first_start = FirstStart(testbed, self.docker)
@@ -232,7 +233,7 @@ class Run:
         self.parties.tests_programs |= has_user_programs_under_test(part)
         if part.compose and records_outages:
             await self._project.start_polling(self.tasks)
-        self.lateness.prepare_for(part, self.tasks)
+        self._times.prepare_for(part)
         is_paced = self.testbed.has_virtual_time and not is_scripted
         for number, spec in enumerate(part.traffic, len(old.traffic)):
             settle = old.settle if spec.settle is None else spec.settle
@@ -286,7 +287,7 @@ class Run:
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
         self.durability.add_step(step)
-        self.lateness.prepare_for(only_step, self.tasks)
+        self._times.prepare_for(only_step)
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
         report_step_start(self.log, step, self.faults.active_faults())
         try:
@@ -412,7 +413,7 @@ class Run:
             story=tuple(log.story),
             delays=self.lateness.totals if self.lateness.totals.delivered else None,
         )
-        result = with_doubts_about_times(result, evidence, testbed, self.lateness)
+        result = self._times.audited(result, evidence)
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
 
     def _on_invariant_violated(self, broken: Finding) -> None:
