@@ -1,7 +1,8 @@
 """Saves the verdict, history and logs of one run in the folder that the user named with `--keep`."""
 
 import json
-from collections.abc import Iterable, Mapping
+from array import array
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -56,14 +57,23 @@ def write_run_folder(
         if workload.basis is not None and not workload.basis.has_leftovers:
             file = folder / f"jepsen-{number}-{workload.model}.json"
             write_lines(file, export_for_jepsen(workload, workload.basis))
-    logs: dict[str, list[str]] = {program.container: [] for program in printed.programs}
-    for line in printed.lines:
-        logs.setdefault(line.who, []).append(format_timed_event(line.at, line.what))
-    for name, lines in logs.items():
-        lines.extend(f"shoal: {gap}" for gap in printed.log_gaps_of([name]))
-    write_logs(folder, logs)
+    write_logs(folder, _logs_of(printed))
     if remarks := [*write_run_files(folder, result.files)]:
         write_lines(folder / "files.txt", remarks)
+
+
+def _logs_of(printed: ContainerOutput) -> dict[str, Iterator[str]]:
+    """Return the log of each container. A line is formatted only when it is written, to save memory."""
+    places = {program.container: array("I") for program in printed.programs}
+    for place, line in enumerate(printed.lines):
+        places.setdefault(line.who, array("I")).append(place)
+
+    def log_of(name: str) -> Iterator[str]:
+        for line in map(printed.lines.__getitem__, places[name]):
+            yield format_timed_event(line.at, line.what)
+        yield from (f"shoal: {gap}" for gap in printed.log_gaps_of([name]))
+
+    return {name: log_of(name) for name in places}
 
 
 def write_verdict(folder: Path, text: Iterable[str], fields: Mapping[str, Any]) -> None:

@@ -1,5 +1,6 @@
 """Adds the preceding errors, faults and container output to the findings of a run."""
 
+import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
@@ -36,4 +37,6 @@ class FindingContext:
     def _in_finding(self, finding: Finding) -> Finding:
         finding = self.programs.add_context_to_replica_mismatch(finding, self.output)
         finding = append_disk_fault_remarks(finding, self.faults.faults.values(), self.first_start)
-        return finding_with_recent_output(finding, [*self.output.lines, *self.output_of_commands])
+        return finding_with_recent_output(
+            finding, itertools.chain(self.output.lines, self.output_of_commands)
+        )

@@ -19,7 +19,7 @@ def result_from_observations(evidence: RunObservations, world: str, seed: int) -
         seed=seed,
         lasted_s=evidence.now,
         steps=tuple(evidence.steps),
-        samples=evidence.traffic.samples[:],
+        samples=evidence.traffic.samples_so_far(),
         entries=tuple(
             TrafficEntry(name=spec.name, rate=evidence.traffic.rates.get(number, RequestRate()))
             for number, spec in enumerate(evidence.scenario.traffic)

@@ -154,23 +154,24 @@ def mark_faults_that_hit_working_system(result: Result) -> tuple[FaultEffect, ..
     """
     if not any(fault.is_drawn for fault in result.faults) or not (result.workloads or result.samples):
         return result.faults
-    successes: list[tuple[float, float]] = []
+    writes: list[tuple[float, float]] = []
     known_until = math.inf
     for workload in result.workloads:
-        successes += [(write.began, write.ended) for write in confirmed_writes(workload.operations)]
+        writes += [(write.began, write.ended) for write in confirmed_writes(workload.operations)]
         if len(workload.operations) == PRINTED_MAX:
             known_until = min(known_until, workload.ended)
-    if not result.workloads:
-        successes = [(sample.at, sample.ended) for sample in result.samples if sample.ok]
-    successes.sort()
-    faults, since = [], -math.inf
-    met: dict[str, bool] = {}  # the targets of one step share its id
+    answers = ((sample.at, sample.ended) for sample in result.samples if sample.ok)
+    starts: dict[str, tuple[float, float]] = {}  # the targets of one step share its id
     for fault in result.faults:
-        if fault.id not in met:
-            # On virtual time, the write that a fault has waited for can begin and end at its very instant.
-            first, last = (bisect.bisect(successes, (at, at + ROUNDING_S)) for at in (since, fault.at))
-            met[fault.id] = any(ended <= fault.at + ROUNDING_S for _, ended in successes[first:last])
-            since = fault.at
+        # On virtual time, the write that a fault has waited for can begin and end at its very instant.
+        starts.setdefault(fault.id, (fault.at, fault.at + ROUNDING_S))
+    ids, moments, met = [*starts], [*starts.values()], set[str]()
+    for began, ended in writes if result.workloads else answers:
+        following = bisect.bisect_left(moments, (began, ended))
+        if following < len(moments) and ended <= moments[following][1]:
+            met.add(ids[following])
+    faults = []
+    for fault in result.faults:
         is_known = fault.is_drawn and fault.ended_by != "refusal" and fault.at <= known_until
-        faults.append(replace(fault, met_working_system=met[fault.id] if is_known else None))
+        faults.append(replace(fault, met_working_system=fault.id in met if is_known else None))
     return tuple(faults)

@@ -2,8 +2,8 @@
 
 import signal
 from collections import deque
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from shoal.node.model.output import STDOUT
@@ -21,6 +21,7 @@ from shoal.testbed import last_error
 from shoal.testbed.contacts import Contact, ContactCollector
 from shoal.testbed.exits import STOPPED, ProgramExit
 from shoal.testbed.last_error import TimedLine
+from shoal.testbed.line_store import LineStore
 from shoal.testbed.panics import find_panic
 
 CONTAINER_LINES_MAX = 1_000_000
@@ -71,9 +72,9 @@ class MainProcessSummary(NamedTuple):
 class ContainerOutput:
     """All that containers have printed until a moment. Times are seconds since the start."""
 
-    lines: tuple[Line, ...] = ()
+    lines: Sequence[Line] = ()
     """All printed lines, in chronological order."""
-    late_s: tuple[float, ...] = ()
+    late_s: Sequence[float] = ()
     """For each line, how much earlier than its timestamp it may have been printed."""
     unfinished: tuple[Line, ...] = ()
     """Last lines that have no newline yet. They are in ``lines``, too."""
@@ -83,6 +84,10 @@ class ContainerOutput:
     """Who has tried to reach whom, with one entry for each ordered pair of containers."""
     contacts_gap: str = ""
     """Why contacts may be missing, or "" if they are complete."""
+
+    def unpacked(self) -> ContainerOutput:
+        """Return the output with all its lines in memory, as a message needs them."""
+        return replace(self, lines=tuple(self.lines), late_s=tuple(self.late_s))
 
     def log_gaps_of(self, containers: Iterable[str] = ()) -> list[ContainerLogGap]:
         """Return the gaps in the logs of the given containers, or in all logs if ``containers`` is empty."""
@@ -106,6 +111,7 @@ class _ContainerLog:
 
     named: Named
     node: str
+    number: int
     lines: int = 0
     size: int = 0
     parts: dict[int, _PartialLine] = field(default_factory=dict)
@@ -140,8 +146,7 @@ class ContainerOutputCollector:
     def __init__(self, start_s: float) -> None:
         self._start_s = start_s
         self._logs: dict[str, _ContainerLog] = {}
-        self._lines: list[tuple[float, float, _ContainerLog, str]] = []
-        """The time, the lateness, the container and the text."""
+        self._lines = LineStore()
         self._size = 0
         self._has_too_many = False
         self.contacts = ContactCollector()
@@ -153,7 +158,7 @@ class ContainerOutputCollector:
         log = self._logs.get(event.container)
         if log is None:
             if isinstance(event, Named) and len(self._logs) < CONTAINERS_MAX:
-                self._logs[event.container] = _ContainerLog(event, node)
+                self._logs[event.container] = _ContainerLog(event, node, len(self._logs))
             self._has_too_many |= len(self._logs) >= CONTAINERS_MAX
             return
         match event:
@@ -208,24 +213,22 @@ class ContainerOutputCollector:
         ``counts`` is a filter function that selects the containers to include. By default, all are included.
         """
         logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
-        parts = [
-            (part.at, part.at - part.since, log, _decode_line(part.data))
-            for log in logs
-            for part in log.parts.values()
-        ]
-        kept = self._lines if with_lines else []
-        rows = sorted([*(row for row in kept if row[2] in logs), *parts], key=lambda row: row[0])
+        store, unfinished = self._lines if with_lines else LineStore(), []
+        if any(log.parts for log in logs):
+            store = store.copy()
+        for log in logs:
+            for part in log.parts.values():
+                text = _decode_line(part.data)
+                store.append(part.at, part.at - part.since, log.number, text)
+                unfinished.append(Line(at=round(part.at - start, 6), who=log.named.name, what=text))
+        lines, late_s = store.read({log.number: log.named.name for log in logs}, start)
         gaps = [ContainerLogGap(log.named.name, log.gap) for log in logs if log.gap]
         if self._has_too_many:
             gaps.append(ContainerLogGap("", f"only {CONTAINERS_MAX:,} containers are followed"))
-
-        def lines(rows: list[tuple[float, float, _ContainerLog, str]]) -> tuple[Line, ...]:
-            return tuple(Line(at=round(at - start, 6), who=log.named.name, what=s) for at, _, log, s in rows)
-
         return ContainerOutput(
-            lines=lines(rows),
-            late_s=tuple(row[1] for row in rows),
-            unfinished=lines(parts),
+            lines=lines,
+            late_s=late_s,
+            unfinished=tuple(unfinished),
             gaps=tuple(gaps),
             programs=tuple(self._summarize_program(log, start, now) for log in logs if log.has_run),
             contacts=self.contacts.read({log.named.container: log.named.name for log in logs}, start, now),
@@ -290,7 +293,7 @@ class ContainerOutputCollector:
             log.lines += 1
             if text:
                 log.last_lines.append(TimedLine(at, text))
-            self._lines.append((at, late_s, log, text))
+            self._lines.append(at, late_s, log.number, text)
 
     def _truncate_log(self, log: _ContainerLog, reason: str) -> None:
         log.gap, log.is_full = log.gap or reason, True

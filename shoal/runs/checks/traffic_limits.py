@@ -1,6 +1,8 @@
 """Checks the traffic limits that are evaluated at the end: a percentage in `may_lose`, and `latency`."""
 
+import itertools
 import math
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from fractions import Fraction
@@ -19,7 +21,7 @@ from shoal.runs.workload.traffic import (
 )
 from shoal.scenario.results.failure_ids import names_up_to
 from shoal.scenario.results.outcomes import KEEPS_LIMITS, RUN_IS_COMPLETE, CheckOutcome, Claim
-from shoal.scenario.results.samples import Sample
+from shoal.scenario.results.samples import Sample, Samples
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage, percentile
 from shoal.testbed.failure_facts import NO_FACTS, FailureFacts
 
@@ -70,12 +72,12 @@ def allowed_failures(limit: int | str | None, sent: int) -> float:
 
 def _losses_by_status(finding: Finding, samples: Sequence[Sample], allowed: float) -> Iterator[Finding]:
     """Yield the finding, and one for each other answer that breaks the limit without the earlier ones."""
-    by_status: dict[int, list[Sample]] = {}
+    by_status = defaultdict[int, Samples](Samples)
     for sample in samples:
         if not sample.ok:
-            by_status.setdefault(sample.status, []).append(sample)
+            by_status[sample.status].append(sample)
     groups = sorted(by_status.values(), key=lambda group: all(lost.cause != finding.cause for lost in group))
-    own, *others = groups or [[]]
+    own, *others = groups or [Samples()]
     yield replace(finding, names=names_up_to(len(own), "requests"))
     others.sort(key=len)
     while sum(map(len, others)) > allowed:
@@ -104,7 +106,7 @@ def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: Failu
 def _check_error_rate(
     traffic: FinishedTrafficSamples, percent: Fraction, parties: FailureCauseClassifier
 ) -> Verdict:
-    failed, sent = [sample for sample in traffic.samples if not sample.ok], len(traffic.samples)
+    failed, sent = Samples.of(sample for sample in traffic.samples if not sample.ok), len(traffic.samples)
     text = (
         f"{len(failed):,} of {sent:,} requests failed ({format_percentage(len(failed), sent)}), "
         f"and only {traffic.spec.may_lose} may"
@@ -124,7 +126,8 @@ def _check_latency(
         f"{name} of {len(samples):,} requests is {format_latency(measured_s)}, "
         f"and the limit is {format_latency(limit_s)}"
     )
-    overhead_s = traffic.overhead_s + (percentile(traffic.waits_s, percent) if traffic.waits_s else 0.0)
+    # Shoal is about as late in noticing an answer as in sending a request.
+    overhead_s = traffic.overhead_s + 2 * percentile(sorted(sample.wait_s for sample in samples), percent)
     if limit_s < measured_s <= limit_s + overhead_s:
         own = f"Shoal needs up to {format_latency(overhead_s)} of that to handle a request"
         return _undecided_verdict(traffic, f"{text}, but {own}: choose a higher limit")
@@ -134,7 +137,7 @@ def _check_latency(
         )
     if measured_s > limit_s:
         limit_s += overhead_s
-    slow = [sample for sample in samples if sample.took_s > limit_s]
+    slow = Samples.of(sample for sample in samples if sample.took_s > limit_s)
     facts = FailureFacts(name, names=names_up_to(1000 * measured_s, "ms"))
     return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, facts, parties)
 
@@ -162,7 +165,8 @@ def _check_share_of_bad_requests(
         return parties.slowdown_that_explains(sample.ended, is_history=False) is not None
 
     # Excused requests come last, so the finding is excused only if the others keep the limit.
-    one_too_many = sorted(bad, key=is_excused)[allowed]
+    ordered = itertools.chain(itertools.filterfalse(is_excused, bad), filter(is_excused, bad))
+    one_too_many = next(itertools.islice(ordered, allowed, None))
     finding = facts.as_finding("traffic", f"{name}: {text}", one_too_many.ended, subject=name)
     return parties.attribute_blame(Verdict((finding,)))
 

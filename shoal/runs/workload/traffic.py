@@ -3,7 +3,6 @@
 import asyncio
 import math
 import random
-from array import array
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -58,8 +57,6 @@ class FinishedTrafficSamples(NamedTuple):
     """How much of a latency can be the start of the request's command."""
     lost: int = 0
     """How many requests have failed, including those that ``samples`` lacks."""
-    waits_s: Sequence[float] = ()
-    """How long after its time each request began, sorted. Shoal is about as late in noticing an answer."""
 
 
 def _finished_workload(recording: WorkloadRecording) -> FinishedTrafficSamples:
@@ -69,7 +66,6 @@ def _finished_workload(recording: WorkloadRecording) -> FinishedTrafficSamples:
         samples,
         overhead_s=recording.overhead_s or 0.0,
         lost=len(samples.failed()),
-        waits_s=sorted(samples.column("wait_s")),
     )
 
 
@@ -145,6 +141,7 @@ class BackgroundTrafficRunner:
         if spec.timeout is None and (distance_s := request_allowance_s(self._testbed.topology)):
             spec = structs.replace(spec, timeout=Seconds(round(spec.timeout_s + distance_s, 3)))
         if not spec.model:
+            self.samples = self.samples[:]  # an earlier result may share them
             self._sending[number], self.rates[number] = spec, RequestRate()
             sender = self._senders[number] = self._new_sender(spec, partial(self._record, number, spec))
             self._unfinished[number] = self._tasks.start(sender.run(), f"traffic {number}")
@@ -170,6 +167,10 @@ class BackgroundTrafficRunner:
     def is_full(self) -> bool:
         """Whether the requests have ended because the run can keep no more."""
         return len(self.samples) >= SAMPLES_MAX
+
+    def samples_so_far(self) -> Samples:
+        """Return the recorded requests, to which nothing will be added."""
+        return self.samples[:] if self._unfinished else self.samples
 
     def _on_write(self, began: float, container: str) -> None:
         self.writes.record_success(began, container)
@@ -231,8 +232,7 @@ class BackgroundTrafficRunner:
         if spec.latency and self._senders[number].uses_commands:
             overhead_s = await self._docker.overhead_s(spec.source_containers[0])
         lost, unsent = self._lost.get(number, 0), self.rates[number].unsent
-        waits_s = array("d", sorted(samples.column("wait_s")) if spec.latency else ())
-        return FinishedTrafficSamples(spec, samples, unsent, self.is_full, overhead_s, lost, waits_s)
+        return FinishedTrafficSamples(spec, samples, unsent, self.is_full, overhead_s, lost)
 
     async def send_unrecorded_request(self, number: int) -> Sample:
         """Send one request, without recording or counting it."""

@@ -1,7 +1,10 @@
 """Selects the container output that a failure report shows."""
 
+import bisect
+import itertools
 import re
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 import msgspec
@@ -23,23 +26,23 @@ _VARYING = re.compile(r"""(HTTP/\d\.\d" \d{3})|\b[0-9a-f]{8,}(?:-[0-9a-f]+)*\b|\
 """Matches ids and numbers. Its group is the status in an access log, which tells lines apart."""
 
 
-def finding_with_recent_output(failure: Finding, lines: Sequence[Line]) -> Finding:
+def finding_with_recent_output(failure: Finding, lines: Iterable[Line]) -> Finding:
     """Return a copy of a finding with the last lines that each container printed before its harm showed."""
-    earlier = [
-        line for line in lines if line.at <= failure.harm_seen_at + 0.001
-    ]  # times of lines are rounded
+    earlier = (line for line in lines if line.at <= failure.harm_seen_at + 0.001)  # their times are rounded
     return replace(failure, printed=last_lines_of_each(earlier, KEPT_MAX))
 
 
-def last_lines_of_each(lines: Sequence[Line], count: int) -> tuple[Line, ...]:
+def last_lines_of_each(lines: Iterable[Line], count: int) -> tuple[Line, ...]:
     """Return the last ``count`` lines of each container, in the order of their times."""
     by_container: dict[str, list[Line]] = {}
-    for line in sorted(lines, key=lambda line: line.at):
-        by_container.setdefault(line.who, []).append(line)
+    for line in lines:
+        own = by_container.setdefault(line.who, [])
+        bisect.insort(own, line, key=lambda line: line.at)
+        del own[:-count]
     kept = [
         msgspec.structs.replace(line, what=line.what[:LENGTH_MAX])
         for own in by_container.values()
-        for line in own[-count:]
+        for line in own
     ]
     return tuple(sorted(kept, key=lambda line: line.at))
 
@@ -56,10 +59,10 @@ def unusual_output_after_faults(
     since, until = min(fault.at for fault in faults), harm.until + 0.001
     if harm.is_lasting or harm.steps:
         since = max(since, harm.since)
-    earlier = [line for line in lines if line.at < since][-COMPARED_MAX:]
+    earlier = deque((line for line in lines if line.at < since), COMPARED_MAX)
     seen = {(line.who, mask_numbers_and_ids(line.what)) for line in earlier}
     new: dict[str, list[Line]] = {}
-    for line in [line for line in lines if since <= line.at <= until][:COMPARED_MAX]:
+    for line in itertools.islice((line for line in lines if since <= line.at <= until), COMPARED_MAX):
         if line.what.strip() and (key := (line.who, mask_numbers_and_ids(line.what))) not in seen:
             seen.add(key)
             text = without_terminal_codes(line.what)[:LENGTH_MAX]

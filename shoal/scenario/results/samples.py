@@ -4,12 +4,13 @@ import itertools
 import struct
 from abc import ABCMeta
 from array import array
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Any, Literal, NamedTuple, overload
 
 import msgspec
+
+from shoal.scenario.results.time_order import order_by_time
 
 SAMPLES_MAX = 5_000_000
 """How many requests a run records."""
@@ -134,13 +135,8 @@ class Samples(msgspec.Struct, Sequence[Sample], metaclass=_SequenceMeta, dict=Tr
         return self.where(not ok for ok in self.column("ok"))
 
     def in_order(self) -> Samples:
-        """Return the samples sorted by ``at``, one second at a time so that little memory is needed."""
-        times, by_second = self.column("at"), defaultdict[int, array[int]](lambda: array("I"))
-        for index, at in enumerate(times):
-            by_second[int(at)].append(index)
-        order = array("I")
-        for second in sorted(by_second):
-            order.extend(sorted(by_second[second], key=times.__getitem__))
+        """Return the samples sorted by ``at``."""
+        order = order_by_time(self.column("at"))
         return self._with_columns(lambda column: map(column.__getitem__, order))
 
     def _with_columns(self, change: Callable[[memoryview[Any]], Iterable[Any]]) -> Samples:

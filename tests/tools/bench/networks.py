@@ -26,6 +26,7 @@ VXLAN, CABLE, VDE = "10.0.5.2", "10.0.6.2", "10.0.7.2"
 PROGRAMS = {
     "docker": "docker-cli",
     "go": "golang-go",
+    "hey": "hey",
     "iperf3": "iperf3",
     "nft": "nftables",
     "pasta": "passt",

@@ -169,7 +169,7 @@ async def _deploy_and_play(
         played = Played(
             result,
             status,
-            recording.printed,
+            recording.printed.unpacked(),
             *times,
             tuple(journal.records_for_initial_page_load),
             stop.missing_kernel_features(),

@@ -68,8 +68,8 @@ def test_requests_after_a_stall_are_sent_and_reported_as_late(monkeypatch):
 @pytest.mark.parametrize(("wait_s", "word"), [(0.001, "failed"), (0.06, "undecided")])
 def test_a_latency_that_a_late_host_can_explain_is_undecided(wait_s, word):
     (spec,) = parse(PAIR + "traffic: [{from: client, to: web, latency: {p50: 50ms}}]\nlasts: 1s").traffic
-    samples = [Sample(traffic=0, at=0, took_s=0.1, ok=True)]
-    finished = traffic.FinishedTrafficSamples(spec, samples, waits_s=[wait_s])
+    samples = [Sample(traffic=0, at=0, took_s=0.1, ok=True, wait_s=wait_s)]
+    finished = traffic.FinishedTrafficSamples(spec, samples)
     parties = FailureCauseClassifier((), GapLog, tests_programs=True)
     assert judge_error_rate_and_latency(finished, parties).word == word
 
