@@ -140,6 +140,7 @@ class RequestSender:
             if due > due_by or due >= self._until - ROUNDING_S:
                 break
             self._on_result(TimedResult(number, due_by - due if were_open else 0.0, 0.0, server, failure))
+        self.server = server  # it has not failed
 
     # -- by commands ------------------------------------------------------------------------------
 
