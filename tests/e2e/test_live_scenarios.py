@@ -20,6 +20,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 NOT_HERE = {
     "buggy-shop": "test_try.py",
     "gallery": "test_gallery.py",
+    "measure": "test_measured_etcd.py and test_own_generator.py",
     "own-program": "test_pages.py",
     "project": "tests/node/images/test_project.py",
     "sites": "test_links.py",

@@ -7,6 +7,7 @@ import pytest
 
 from shoal.engines.simulator.play import play
 from shoal.scenario.files.load import load
+from shoal.scenario.files.vary import read_grid
 from shoal.scenario.results.result import Result
 from tests.support.choice import one_in, sampled
 
@@ -41,7 +42,7 @@ def test_an_example_plays_as_it_says(file: Path) -> None:
     ids=lambda file: file.stem,
 )
 def test_an_example_says_first_what_to_expect(file: Path) -> None:
-    scenario = load(file)
+    scenario = load(file, point=next(read_grid(file).points()) or None)
     assert scenario.timeline or scenario.chaos or scenario.traffic[0].model
     lines = file.read_text().splitlines()
     comment = itertools.takewhile(lambda line: line.startswith("#"), lines)
