@@ -38,6 +38,7 @@ FIXED = {
         "node/edge/http/hijack.py LINGER_S",
         "node/edge/real_machine/stack.py BLOCK_S",
         "node/edge/sockets/datagram_receiver.py LEAD_S",
+        "node/keeper/relay_tap.py BATCH_S",
         "node/state/store_cache.py COMPARE_AFTER_S",
         "node/state/store_cache.py PACE_S",
         "node/swarm/roll_call.py REPEAT_S",
