@@ -11,10 +11,10 @@ const shown = (value, format) => (value === null || value === undefined ? NOTHIN
 const milliseconds = (seconds) => `${threeDigits(1000 * seconds)} ms`;
 const share = ({ errors, requests }) => `${errors < requests ? Math.min(99.9, threeDigits((100 * errors) / requests)) : 100}%`;
 
-const CALL_HEADS = ["Failed", "Failed\u00a0%", "Answers/s", "Median", "p95", "p99"];
+const CALL_HEADS = ["Failed", "Answers/s", "Median", "p95", "p99"];
 
 function callCells(calls) {
-  return [shown(calls?.requests, figure), shown(calls?.errors, figure), shown(calls?.requests ? calls : null, share), shown(calls?.rate_per_s, threeDigits), ...["p50_s", "p95_s", "p99_s"].map((name) => shown(calls?.[name], milliseconds))];
+  return [shown(calls?.requests, figure), shown(calls?.errors, figure), shown(calls?.rate_per_s, threeDigits), ...["p50_s", "p95_s", "p99_s"].map((name) => shown(calls?.[name], milliseconds))];
 }
 
 function callRecord(calls) {
@@ -46,11 +46,11 @@ export function trafficSheet({ axis, source, timing }, { total, faults, recoveri
     const calls = { requests: 0, ...figures, errors: figures?.failed ?? 0 }, { number, what, at, recovery_s } = fault;
     return {
       isFaulty: period === "during",
-      cells: [period, name, ...callCells(calls)],
+      cells: [period, name, ...callCells(calls).toSpliced(2, 0, shown(figures && calls, share))],
       record: { source, fault_number: number, fault_text: what, start_s: at, recovery_s, period, ...callRecord(calls), timing },
     };
   };
   const around = (fault, n) => ["before", "during", "after"].map((period) =>
     row(period === "during" ? `fault ${n + 1} at ${axis.text(fault.at)}: ${fault.what}${recoveries[n]}` : `fault ${n + 1}`, period, fault[period], { ...fault, number: n + 1 }));
-  return { title: `Figures of ${source}`, heads: ["Period", "Fault", "Requests", ...CALL_HEADS], rows: [row("", "in all", total), ...faults.flatMap(around)] };
+  return { title: `Figures of ${source}`, heads: ["Period", "Fault", "Requests", ...CALL_HEADS.toSpliced(1, 0, "Failed\u00a0%")], rows: [row("", "in all", total), ...faults.flatMap(around)] };
 }
