@@ -85,7 +85,8 @@ def _read_untyped(text: str, kind: inspect.Type) -> Any:
             takes_scalar = any(isinstance(member, _SCALAR_TYPES) for member in members)
             scalar = parse_scalar_node(node)
             return scalar if takes_scalar and not isinstance(scalar, str | None) else text
-        if text.startswith(("[", "{")) and not all(isinstance(member, _TEXT_TYPES) for member in members):
+        takes_only_text = all(isinstance(member, _TEXT_TYPES) for member in members)
+        if node is not None and text.startswith(("[", "{")) and not takes_only_text:
             return _untyped_collection(node)
     except yaml.YAMLError, ValueError:
         pass

@@ -137,7 +137,7 @@ class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
 
     @property
     def is_baseline(self) -> bool:
-        return self.delay == 0
+        return not self.delay
 
     def to_impairment(self) -> DelayedCall:
         return DelayedCall(*self._selection(), delay_s=self.delay)

@@ -117,7 +117,7 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
 
     @property
     def is_baseline(self) -> bool:
-        return self.delay == 0
+        return not self.delay
 
     def to_impairment(self) -> Delay:
         return Delay(self.delay, self.jitter)
@@ -252,7 +252,7 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
 
     @property
     def is_baseline(self) -> bool:
-        return self.delay == 0
+        return not self.delay
 
     def to_impairment(self) -> Delay:
         return Delay(self.delay)

@@ -46,7 +46,7 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
 
     @property
     def is_baseline(self) -> bool:
-        return self.delay == 0
+        return not self.delay
 
     def to_impairment(self) -> Delay:
         return Delay(self.delay)

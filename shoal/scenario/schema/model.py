@@ -127,7 +127,7 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
 
     @property
     def is_baseline(self) -> bool:
-        return self.delay == 0 and not self.injected_errno
+        return self.delay is not None and not (self.delay or self.injected_errno)
 
     @property
     def delay_s(self) -> float:

@@ -44,6 +44,8 @@ UNUSED_LIBRARY = (
     *("test", "tests", "site-packages", "dist-packages", "__pycache__", "config-*", "sitecustomize.py"),
     *("idlelib", "tkinter", "_tkinter*", "turtle*", "ensurepip", "lib2to3", "pydoc_data", "distutils"),
 )
+UNUSED_PACKAGES = ("matplotlib", "scipy")
+"""Plots are drawn outside the guest, and these would double the archive that each guest unpacks."""
 UNUSED_DAYS_MAX = 2
 """How many days an unused archive is kept. Each change of Shoal leaves one, and repacking takes seconds."""
 ETC = {
@@ -175,7 +177,7 @@ def _required_packages() -> list[metadata.Distribution]:
             package = metadata.distribution(waiting.pop())
         except metadata.PackageNotFoundError:
             continue  # it is for another system, or another Python
-        if package.name not in packages:
+        if package.name not in packages and package.name not in UNUSED_PACKAGES:
             packages[package.name] = package
             waiting += _requirements_of(package)
     return [packages[name] for name in sorted(packages)]
