@@ -12,7 +12,7 @@ from shoal.system.masking.known import known_secrets
 
 UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
 """The limits for all archives in one file."""
-SEAM_BYTES = 1 << 13
+OVERLAP_BYTES = 1 << 13
 """How far a secret can reach across the place at which a stream is cut."""
 _ZIP, _GZIP = b"PK\3\4", b"\x1f\x8b\x08"
 _OTHER_ARCHIVES = (b"BZh91AY", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf\x27\x1c")
@@ -34,11 +34,11 @@ def mask_stream(pieces: Iterable[bytes]) -> Iterator[bytes]:
     held, is_binary = b"", False
     for piece in pieces:
         is_binary |= b"\0" in piece
-        if len(held) > 2 * SEAM_BYTES:
-            cut = held.rfind(b"\n", -SEAM_BYTES) + 1
+        if len(held) > 2 * OVERLAP_BYTES:
+            cut = held.rfind(b"\n", -OVERLAP_BYTES) + 1
             if not cut:  # a secret can lie across any other place
-                seam = known_secrets.mask_bytes(held[-SEAM_BYTES:] + piece[:SEAM_BYTES])
-                held, cut = held[:-SEAM_BYTES] + seam + piece[SEAM_BYTES:], len(held)
+                around = known_secrets.mask_bytes(held[-OVERLAP_BYTES:] + piece[:OVERLAP_BYTES])
+                held, cut = held[:-OVERLAP_BYTES] + around + piece[OVERLAP_BYTES:], len(held)
             else:
                 held += piece
             yield _mask_plain(held[:cut], is_binary=is_binary)
