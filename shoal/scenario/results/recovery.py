@@ -1,8 +1,9 @@
 """Finds out from the clients' requests how long after each fault they were served again for good.
 
-Service is disturbed by failures, and by stalls, in which requests wait far longer than usual and none of
-them is answered. Both are judged against the time before the fault, so that a system's usual errors and its
-usual tail are no outage. docs/reference/experiments/measurements.md has the rules in words.
+Service is disturbed by failures, by stalls, in which requests wait far longer than usual and none of them
+is answered, and by waits for a lost packet. All are judged against the time before the fault, so that a
+system's usual errors and its usual tail are no outage. docs/reference/experiments/measurements.md has the
+rules in words.
 """
 
 import math
@@ -32,6 +33,10 @@ EXCESS_MIN = 2.5
 """Where some requests always fail, an outage needs this many failures beyond the tolerated share."""
 SLOWING = frozenset({"delay", "bandwidth", "delay-call", "slow-node"})
 """These faults are meant to make requests wait. A short one would look just like a stall."""
+DROPPING = frozenset({"loss", "corrupt"})
+"""These faults drop some packets. The more they drop, the more the waits for them look like mere slowness."""
+RETRANSMISSION_S = 0.2
+"""TCP's shortest timeout on Linux."""
 
 
 class Recovery(NamedTuple):
@@ -109,6 +114,8 @@ def _recovery_from(requests: Requests, fault: FaultEffect, next_start: float, us
     # A request that was still on time when the next fault came belongs to that fault.
     own = met[(requests.ended[met] < next_start) | (requests.at[met] + usual.limit_s < next_start)]
     served_at = _end_of_failures(requests, own, fault, usual.error_rate)
+    if fault.kind in DROPPING:
+        served_at = max(served_at, _end_of_retransmissions(requests, own, fault, usual.limit_s))
     if served_at == math.inf:
         return Recovery("not recovered")
     if fault.kind not in SLOWING:
@@ -134,10 +141,28 @@ def _end_of_failures(requests: Requests, own: Positions, fault: FaultEffect, err
     later = last + 1 + np.flatnonzero(requests.ok[last + 1 : last + 1 + USUAL_MAX])
     if not len(later):
         return math.inf
-    has_outlived_fault = fault.ended is not None and requests.at[last] < fault.ended <= requests.at[-1]
-    if len(requests.at) - 1 - last < needed and not has_outlived_fault:
+    if not _has_stopped(requests, fault, last, needed):
         return math.inf
     return max(fault.at, float(requests.ended[later].min()))
+
+
+def _end_of_retransmissions(requests: Requests, own: Positions, fault: FaultEffect, limit_s: float) -> float:
+    """Return when the last wait for a dropped packet ended; -inf without any, inf if they went on."""
+    waited = own[requests.ok[own] & (requests.took_s[own] > max(limit_s, RETRANSMISSION_S))]
+    if fault.ended is not None:
+        waited = waited[requests.at[waited] < fault.ended]
+    if not len(waited):
+        return -math.inf
+    if not _has_stopped(requests, fault, int(waited[-1]), _successes_needed(waited)):
+        return math.inf
+    return float(requests.ended[waited].max())
+
+
+def _has_stopped(requests: Requests, fault: FaultEffect, last: int, needed: int) -> bool:
+    """Return whether the fault's end, or ``needed`` requests, followed the disturbed request at ``last``."""
+    if fault.ended is not None and requests.at[last] < fault.ended <= requests.at[-1]:
+        return True
+    return len(requests.at) - 1 - last >= needed
 
 
 def _successes_needed(failures: Positions) -> int:

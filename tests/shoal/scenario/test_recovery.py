@@ -87,6 +87,34 @@ def test_an_outage_without_an_end_has_no_number(loop, server_is):
         assert recovery(loop, server(random.Random(seed), 100, **server_is)) == (None, "not recovered")
 
 
+def lossy(rng, share, until):
+    """Return a server behind a link on which ``share`` of all attempts are lost, and made again after 1 s."""
+
+    def answer(at):
+        waited_s = 0.0
+        while START <= at + waited_s < until and rng.random() < share:
+            waited_s += 1.0
+        return (waited_s + USUAL_S, True) if waited_s < 2 else (2.0, False)
+
+    return answer
+
+
+@pytest.mark.parametrize("rate", [20, 500])
+@pytest.mark.parametrize("share", [0.1, 0.4, 0.7])
+def test_a_request_that_waits_for_a_retransmission_is_not_served(rate, share):
+    for seed in range(3):
+        samples = open_loop(lossy(random.Random(seed), share, START + 3), rate)
+        (traffic,) = result_of(samples, [fault(START, START + 3, "loss")]).traffic
+        last_answer = max(sample.ended for sample in samples if sample.ok and sample.took_s > 1)
+        assert traffic.recovery_s == pytest.approx(last_answer - START, abs=0.001)
+
+
+def test_retransmissions_without_an_end_have_no_number():
+    samples = open_loop(lambda at: (1.0 if at > START and round(at * 100) % 5 == 0 else USUAL_S, True))
+    (traffic,) = result_of(samples, [fault(START, None, "loss")]).traffic
+    assert (traffic.recovery_s, traffic.recovery_state) == (None, "not recovered")
+
+
 def test_a_backlog_that_moves_is_service():
     free_at = 0.0
 
