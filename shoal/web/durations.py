@@ -195,7 +195,9 @@ class DurationRecorder:
     def _note_closed_ports(self, subjects: CallSubjects) -> None:
         closed = {subject_key("port", str(number)) for number in self.log.closed_ports}
         for port, hosts in self._called_ports.items():
-            if port in closed or any(map(subjects.is_host_dead, hosts)):
+            is_closed = port in closed or any(map(subjects.is_host_dead, hosts))
+            self._journal.record_state("closed", port, port if is_closed else None)
+            if is_closed:
                 self._note((port,), CLOSED)
 
     def _record_notes(self, waiting: Mapping[str, int]) -> None:

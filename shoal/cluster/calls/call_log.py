@@ -75,7 +75,7 @@ class CallLog:
         self.on_entry: Callable[[Call | Connection], None] = lambda entry: None
         """Called once with each new call and connection."""
         self.closed_ports: set[int] = set()
-        """The ports of this machine that have been closed at some time."""
+        """The ports of this machine that have been closed, and have taken no connection since."""
         self.has_missed_reports = False
 
     def calls_between(self, since: float, until: float = math.inf) -> list[Call]:
@@ -118,6 +118,7 @@ class CallLog:
             address, port = report.called
             connection = Connection(caller=self._outside, callee="", address=address, port=port)
             connection.is_from_machine = True
+            self.closed_ports.discard(port)
             self._add_connection(key, connection, at)
         elif isinstance(report, reports.PortClosed):
             self.closed_ports.add(report.port)

@@ -107,9 +107,10 @@ export class Plots {
     const measured = journal.spans("timing").filter((span) => !span.value.error).map((span) => this.#shifted(span))
       .map(({ from, until }) => ({ from: Math.max(from, axis.begin), until: until - REPORTED_S }));
     const periods = withFigures(periodsOf(axis.begin, end, axis.faults), steps, points, measured);
+    const closed = journal.spans("closed").filter((span) => span.value === subject.key).map((span) => this.#shifted(span));
     return html`<div class="chart">${this.#faultRows()} ${loadCurves(view, steps, subject.ways).map(curveRows)}
         ${about.run ? nothing : this.#callRows(page, view, subject, points, measured)} ${axis.ticks()}</div>
-      ${sheetTable(periodSheet(view, subject, periods, unseen), "Periods")} ${view.notes.map((note) => html`<p class="soft">${note}</p>`)}`;
+      ${sheetTable(periodSheet(view, subject, periods, unseen, closed), "Periods")} ${view.notes.map((note) => html`<p class="soft">${note}</p>`)}`;
   }
 
   #ofTraffic(page, traffic) {

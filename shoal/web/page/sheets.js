@@ -21,16 +21,18 @@ function callRecord(calls) {
   return Object.fromEntries(["requests", "errors", "rate_per_s", "p50_s", "p95_s", "p99_s"].map((name) => [name, calls?.[name]]));
 }
 
-/** Returns the sheet of one link, port or pair. `periods` are those of periods.js, and `unseen` the spans in which nothing was recorded. */
-export function periodSheet({ axis, source, timing }, { ways, wayColumns }, periods, unseen) {
+/** Returns the sheet of one link, port or pair. `periods` are those of periods.js, and `unseen` the spans in which nothing was recorded.
+ * While a port is `closed`, the user's machine refuses calls unseen, so such a period has no figures of calls. */
+export function periodSheet({ axis, source, timing }, { ways, wayColumns }, periods, unseen, closed = []) {
   const hasCalls = periods.some((period) => period.calls?.requests), rate = bitRateIn(periods.flatMap((period) => period.rates ?? []));
   const row = (period) => {
-    const { from, until, rates, drops, calls } = period, unseenS = coveredIn(unseen, period);
+    const { from, until, rates, drops } = period, unseenS = coveredIn(unseen, period), isClosed = coveredIn(closed, period) > 0;
+    const calls = isClosed ? null : period.calls, cellsOfCalls = isClosed ? callCells(null).with(1, "port closed") : callCells(calls);
     const named = period.faults.map((fault) => `${fault.number} ${fault.text}${fault.from < axis.begin ? `, since ${axis.text(fault.from)}` : ""}`);
     const faults = unseenS >= 1 ? `${named.join("; ") || "none seen"} (${Math.round(unseenS)} s not recorded)` : named.join("; ") || "none";
     return {
       isFaulty: named.length > 0,
-      cells: [`${axis.text(from)} to ${axis.text(until)}`, faults, ...ways.map((_, n) => shown(rates?.[n], rate)), shown(drops, figure), ...(hasCalls ? callCells(calls) : [])],
+      cells: [`${axis.text(from)} to ${axis.text(until)}`, faults, ...ways.map((_, n) => shown(rates?.[n], rate)), shown(drops, figure), ...(hasCalls ? cellsOfCalls : [])],
       record: {
         source, [axis.column("from")]: from, [axis.column("until")]: until, faults: period.faults.map((fault) => fault.text).join("; "), not_recorded_s: unseenS,
         ...Object.fromEntries(wayColumns.map((name, n) => [`${name}_bit_per_s`, rates?.[n]])), dropped_packets: drops, ...(hasCalls ? callRecord(calls) : {}), timing,

@@ -21,12 +21,12 @@ const periods = withFigures(periodsOf(from, until, faults), [], points, measured
 return [periods.map((period) => period.calls), secondsOf(points, measured)];
 """
 SHEET = """
-const [points, faults] = given, axis = new TimeScale(0, 100, faults);
+const [points, faults, closed] = given, axis = new TimeScale(0, 100, faults);
 const view = { axis, source: "a ↔ b", timing: "real", notes: [] };
 const steps = Array.from({ length: 100 }, (_, from) =>
   ({ from, until: from + 1, rates: [from < 10 ? 40 : 2e6, 0], drops: 0 }));
 const periods = withFigures(periodsOf(0, 100, faults), steps, points, [{ from: 0, until: 100 }]);
-const { heads, rows } = periodSheet(view, { ways: ["there"], wayColumns: ["there"] }, periods, []);
+const { heads, rows } = periodSheet(view, { ways: ["there"], wayColumns: ["there"] }, periods, [], closed);
 return rows.map(({ cells }) => Object.fromEntries(heads.map((head, n) => [head, cells[n]])));
 """
 SAVED = """
@@ -103,6 +103,13 @@ def test_a_table_has_every_period_one_unit_in_a_column_and_each_call_where_it_be
         ("8 cut; 9 kill", "1", "200 ms"),
     ]
     assert [row["there"] for row in (*rows[:2], rows[-2])] == ["0.00004 Mbit/s", "2 Mbit/s", "–"]
+
+
+def test_a_period_with_a_closed_port_does_not_say_that_no_call_failed(node_js):
+    kill = {"from": 5, "until": 9, "number": 1, "text": "kill"}
+    given = [point(1, 0.1), point(5.1, 0.1), point(20, 0.1)], [kill], [{"from": 6, "until": 8}]
+    rows = evaluate(node_js, "scale periods sheets", SHEET, given)
+    assert [row["Failed"] for row in rows] == ["0", "port closed", "0"]
 
 
 def test_the_ticks_of_a_log_scale_stand_at_their_values(node_js):
