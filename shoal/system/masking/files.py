@@ -1,11 +1,13 @@
-"""Masks the known secrets in the content of a file, also inside ZIP and gzip archives."""
+"""Masks the known secrets in the content of a file, also inside archives."""
 
+import bz2
 import gzip
 import io
 import lzma
 import zipfile
 import zlib
 from collections.abc import Iterable, Iterator
+from compression import zstd
 from contextlib import suppress
 
 from shoal.system.masking.known import known_secrets
@@ -14,10 +16,23 @@ UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
 """The limits for all archives in one file."""
 OVERLAP_BYTES = 1 << 13
 """How far a secret can reach across the place at which a stream is cut."""
-_ZIP, _GZIP = b"PK\3\4", b"\x1f\x8b\x08"
-_OTHER_ARCHIVES = (b"BZh91AY", b"\xfd7zXZ\0", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf\x27\x1c")
-"""How the files of bzip2, xz, Zstandard and 7-Zip begin."""
-_DAMAGE = (zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, OSError, RuntimeError, ValueError)
+_ZIP, _GZIP, _7ZIP = b"PK\3\4", b"\x1f\x8b\x08", b"7z\xbc\xaf\x27\x1c"
+_COMPRESSORS = {
+    **{b"BZh%d1AY" % level: bz2 for level in range(1, 10)},
+    b"\xfd7zXZ\0": lzma,
+    b"\x28\xb5\x2f\xfd": zstd,
+}
+"""The modules for the formats that hold one stream without a name, by how their files begin."""
+_DAMAGE = (
+    zipfile.BadZipFile,
+    zlib.error,
+    lzma.LZMAError,
+    zstd.ZstdError,
+    EOFError,
+    OSError,
+    RuntimeError,
+    ValueError,
+)
 
 
 class CannotMask(Exception):
@@ -26,7 +41,7 @@ class CannotMask(Exception):
 
 def is_archive(start: bytes) -> bool:
     """Return whether a file that begins with these bytes is compressed, so that it needs ``mask_file``."""
-    return start.startswith((_ZIP, _GZIP, *_OTHER_ARCHIVES))
+    return start.startswith((_ZIP, _GZIP, _7ZIP, *_COMPRESSORS))
 
 
 def mask_stream(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -67,8 +82,8 @@ class _Masker:
         self._bytes_left = UNPACKED_BYTES_MAX
 
     def mask(self, content: bytes, depth: int) -> bytes:
-        if content.startswith(_OTHER_ARCHIVES):
-            raise CannotMask("it is an archive other than ZIP or gzip")
+        if content.startswith(_7ZIP):
+            raise CannotMask("it is an archive of 7-Zip")
         if depth > DEPTH_MAX:
             raise CannotMask(f"it has more than {DEPTH_MAX} archives inside each other")
         if content.startswith(_ZIP):
@@ -80,20 +95,28 @@ class _Masker:
             masked = self.mask(plain, depth + 1)
             is_clean = masked == plain and known_secrets.mask_bytes(name) == name
             return content if is_clean else gzip.compress(masked)
+        for start, module in _COMPRESSORS.items():
+            if content.startswith(start):
+                with module.open(io.BytesIO(content)) as stream:
+                    plain = self._counted(stream.read(self._bytes_left + 1))
+                masked = self.mask(plain, depth + 1)
+                return content if masked == plain else bytes(module.compress(masked))
         if b"\0" not in content:
             with suppress(UnicodeError):
                 return known_secrets.mask_text(content.decode()).encode()
         return known_secrets.mask_bytes(content)
 
     def _mask_zip(self, content: bytes, depth: int) -> bytes:
-        packed = io.BytesIO()
+        packed, is_clean = io.BytesIO(), known_secrets.mask_bytes(content) == content
         with zipfile.ZipFile(io.BytesIO(content)) as source, zipfile.ZipFile(packed, "w") as target:
             for entry in source.infolist():
                 with source.open(entry) as file:
-                    masked = self.mask(self._counted(file.read(self._bytes_left + 1)), depth + 1)
-                entry.filename = known_secrets.mask_text(entry.filename)
+                    plain = self._counted(file.read(self._bytes_left + 1))
+                masked, name = self.mask(plain, depth + 1), known_secrets.mask_text(entry.filename)
+                is_clean &= (masked, name) == (plain, entry.filename)
+                entry.filename = name
                 target.writestr(entry, masked)
-        return packed.getvalue()
+        return content if is_clean else packed.getvalue()
 
     def _counted(self, unpacked: bytes) -> bytes:
         self._bytes_left -= len(unpacked)

@@ -1,11 +1,15 @@
 """The output of steps and the folders /out reach the folder of --keep byte for byte, but without secrets."""
 
+import bz2
 import gzip
 import io
+import lzma
 import pickle
 import random
 import tarfile
 import tracemalloc
+import zipfile
+from compression import zstd
 
 import pytest
 
@@ -70,16 +74,34 @@ def test_a_secret_across_two_pieces_is_masked(filler, tmp_path):
     assert written.removeprefix(before) in (b"<secret:API_TOKEN>;end", b"*" * len(SECRET) + b";end")
 
 
-def test_a_compressed_file_changes_only_if_it_has_a_secret(tmp_path):
-    known_secrets.add_variables({"API_TOKEN": SECRET}, Source.PASSED_IN)
-    clean, secret = (gzip.compress(text.encode(), 1, mtime=5) for text in ("a,1\n", f"{SECRET},1\n"))
+def zipped(data):
+    with zipfile.ZipFile(packed := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.comment = b"hers"
+        archive.writestr("a", data)
+    return packed.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("pack", "unpack"),
     [
+        (lambda data: gzip.compress(data, 1, mtime=5), gzip.decompress),
+        (lambda data: bz2.compress(data, 1), bz2.decompress),
+        (lambda data: lzma.compress(data, preset=0), lzma.decompress),
+        (zstd.compress, zstd.decompress),
+        (zipped, lambda data: zipfile.ZipFile(io.BytesIO(data)).read("a")),
+    ],
+    ids=["gzip", "bzip2", "xz", "zstd", "zip"],
+)
+def test_a_compressed_file_changes_only_if_it_has_a_secret(pack, unpack, tmp_path):
+    known_secrets.add_variables({"API_TOKEN": SECRET}, Source.PASSED_IN)
+    clean, secret = (pack(text.encode()) for text in ("a,1\n", f"{SECRET},1\n"))
+    assert not [
         *write_run_files(
             tmp_path, [archive_of(("a.gz", tarfile.REGTYPE, clean), ("b.gz", tarfile.REGTYPE, secret))]
         )
     ]
     assert (tmp_path / "out/load/a.gz").read_bytes() == clean
-    assert gzip.decompress((tmp_path / "out/load/b.gz").read_bytes()) == b"<secret:API_TOKEN>,1\n"
+    assert unpack((tmp_path / "out/load/b.gz").read_bytes()) == b"<secret:API_TOKEN>,1\n"
 
 
 def test_only_folders_and_plain_files_are_made(tmp_path):
