@@ -110,6 +110,8 @@ def grid_problems(parsed: Any) -> Iterator[Problem]:
             reason = "a varied name has only letters, digits and _, and is no variable of Compose itself"
         elif is_column(name):
             reason = f"the CSV files have a column {name} of their own: choose another name"
+        elif name in _figure_names(parsed):
+            reason = f"a step's figure fills the column {name}: give one of the two another name"
         elif not isinstance(values, list):
             reason = f"write the values of {name} as a list, as in [1, 2, 5]"
         elif isinstance(variables, dict) and name in variables:
@@ -120,6 +122,15 @@ def grid_problems(parsed: Any) -> Iterator[Problem]:
             reason = _problem_of_values(name, [_as_text(value) for value in values])
         if reason:
             yield (KEY, name), reason
+
+
+def _figure_names(parsed: dict[str, Any]) -> Iterator[object]:
+    """Yield the names in the `figures` of all steps. The scenario is not validated yet."""
+    if not isinstance(timeline := parsed.get("timeline"), list):
+        return
+    for step in timeline:
+        if isinstance(step, dict) and isinstance(figures := step.get("figures"), dict):
+            yield from figures
 
 
 def _problem_of_values(name: str, values: Sequence[str]) -> str:

@@ -33,7 +33,8 @@ _UNIT = rf" ?({'|'.join(_SECONDS_BY_UNIT)})(?![A-Za-z])"
 _TIME_PART = re.compile(rf"({_NUMBER}){_UNIT}")
 _DURATION = re.compile(rf"(?:{_TIME_PART.pattern}){{1,3}}")
 """Matches "830us", and also "1m30.5s", as Go prints it."""
-_FOLLOWING_UNIT = re.compile(_UNIT)
+_FOLLOWING_UNIT = re.compile(rf"{_UNIT}(?:{_TIME_PART.pattern}){{0,2}}")
+"""Matches the rest of a duration, after a group that has only its first number."""
 _SCALED_NUMBER = re.compile(rf"([-+]?{_NUMBER}) ?([kKMG%]?)")
 _FACTORS = {"": 1, "k": 10**3, "K": 10**3, "M": 10**6, "G": 10**9}
 

@@ -32,7 +32,7 @@ def figure_problems(step: ExecStep, key: Key) -> Iterator[Problem]:
 
 def figure_name_problems(scenario: Scenario) -> Iterator[Problem]:
     """Yield (path, message) for each figure whose column something else in the scenario fills."""
-    taken = dict.fromkeys(scenario.variables, "a varied value")
+    taken: dict[str, str] = {}
     if scenario.traffic:
         taken |= dict.fromkeys(_OPEN_COLUMNS, "`traffic`")
     for number, step in enumerate(scenario.timeline):

@@ -12,6 +12,7 @@ from shoal.engines.simulator.play import play
 from shoal.report.run_files import write_run_files
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
+from shoal.scenario.files.vary import read_grid
 from shoal.scenario.results import run_files
 from shoal.testbed import command_output
 from tests.verdicts.as_script import perform
@@ -61,6 +62,7 @@ def test_figures_have_the_unit_of_their_name():
         "rate_per_s": (r"^Requests/sec: +(.*)$", 3016.28),
         "within_deviation": (r"Latency .* (\S+%)", 0.8769),
         "iteration_s": (r"max=(\S+)", 62.5),
+        "iteration_ms": (r"max=([\d.]+)", 62500),
     }
     patterns = {name: pattern for name, (pattern, _) in wanted.items()}
     scenario = parse(timeline(command(f"echo '{WRK}'", figures=patterns)))
@@ -116,6 +118,13 @@ def test_a_missing_figure_is_no_pass(text, keys, reason):
 def test_a_wrong_figure_is_refused(figures, more, error):
     with pytest.raises(ScenarioError, match=error):
         parse(timeline(*(command("true", figures=each) for each in figures)) + more)
+
+
+def test_a_figure_is_not_named_like_a_varied_name(tmp_path):
+    path = tmp_path / "sweep.yaml"
+    path.write_text(timeline(command("echo ${size}", figures={"size": "(.)"})) + "vary: {size: [1, 2]}")
+    with pytest.raises(ScenarioError, match="a step's figure fills the column size"):
+        read_grid(path)
 
 
 def test_a_missing_figure_leaves_a_script_undecided():
