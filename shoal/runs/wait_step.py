@@ -166,7 +166,8 @@ def mark_faults_that_hit_working_system(result: Result) -> tuple[FaultEffect, ..
         # On virtual time, the write that a fault has waited for can begin and end at its very instant.
         starts.setdefault(fault.id, (fault.at, fault.at + ROUNDING_S))
     ids, moments, met = [*starts], [*starts.values()], set[str]()
-    for began, ended in writes if result.workloads else answers:
+    successes = writes if result.workloads else answers
+    for began, ended in successes:
         following = bisect.bisect_left(moments, (began, ended))
         if following < len(moments) and ended <= moments[following][1]:
             met.add(ids[following])
