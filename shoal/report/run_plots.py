@@ -10,7 +10,7 @@ from typing import Any, Literal
 from shoal.judge import Finding, Operation
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.isolation.anomalies import describe_client_and_time, describe_transaction_steps
-from shoal.report.traffic_table import describe_missed_rate, describe_recovery
+from shoal.report.traffic_table import describe_caveats, describe_recovery
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema.model import Scenario
@@ -42,7 +42,7 @@ def traffic_figures(scenario: Scenario, result: Result) -> Iterator[dict[str, An
             "traffic": traffic.traffic,
             "name": traffic.name,
             "pairs": [(client, server) for client in spec.source_containers for server in spec.targets],
-            "notes": [*filter(None, (describe_missed_rate(traffic),)), *notes],
+            "notes": [*describe_caveats(traffic), *notes],
             "total": traffic.total,
             "faults": traffic.faults,
             "recoveries": [describe_recovery(fault) for fault in traffic.faults],

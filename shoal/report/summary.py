@@ -15,7 +15,6 @@ from shoal.report.traffic_table import FAULTS_SHOWN, describe_outcomes, table_li
 from shoal.runs.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
-from shoal.scenario.results.guest_run import COMPUTING_IS_FREE
 from shoal.scenario.results.outcomes import outcome_summary_lines
 from shoal.scenario.results.own_delays import REMEDY as DISTORTION_REMEDY
 from shoal.scenario.results.printed_figures import format_figure
@@ -99,7 +98,7 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
         yield from workload_lines(workload, is_alone=len(result.workloads) == 1)
     yield from _traffic_lines(scenario, result)
     yield from (f"{name} = {format_figure(value)}" for name, value in result.figures.items())
-    if (result.traffic or result.figures) and result.timing != REAL_TIME:
+    if (result.traffic or result.figures or result.guest) and result.timing != REAL_TIME:
         yield f"measured {VIRTUAL_TIME_NOTE}{result.timing.removeprefix(VIRTUAL_TIME)}"
     yield from _distortion_lines(result)
     yield from map(describe_service_outages, result.services)
@@ -121,7 +120,7 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
         yield f"and {len(more):,} more such delays: --json has all"
     yield from engine_choice_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
-        yield from filter(None, (COMPUTING_IS_FREE, result.guest.warning, result.guest.confirmation))
+        yield from filter(None, (result.guest.warning, result.guest.confirmation))
 
 
 def _traffic_lines(scenario: Scenario, result: Result) -> Iterator[str]:

@@ -10,7 +10,7 @@ from shoal.report.plots.estimates import Estimate
 from shoal.report.plots.points import GENERATOR, LABELS, Figure, SweepFigures
 from shoal.report.tables import Row
 from shoal.report.tables.varied import Varied
-from shoal.scenario.results.traffic_figures import VIRTUAL_TIME_NOTE
+from shoal.scenario.results.traffic_figures import COMMAND_START_NOTE, VIRTUAL_TIME_NOTE
 
 POINTS_SHOWN = 40
 FIGURES_MAX = 6
@@ -68,6 +68,8 @@ def table_notes(sweep: SweepFigures, points_max: int) -> Iterator[str]:
         yield f"left out as distorted: {counted(len(sweep.distorted), 'run')}, marked in runs.csv"
     if sweep.is_virtual:
         yield VIRTUAL_TIME_NOTE
+    if sweep.has_command_start:
+        yield f"{COMMAND_START_NOTE}, where the column timing of seconds.csv says so"
 
 
 def sweep_lines(runs: Iterable[Row], varied: Varied) -> Iterator[str]:

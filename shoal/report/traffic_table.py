@@ -5,7 +5,9 @@ from typing import NamedTuple
 
 from shoal.judge.values import counted
 from shoal.scenario.results.traffic_figures import (
+    COMMAND_START_NOTE,
     LATE_S,
+    WITH_COMMAND_START,
     RequestStatistics,
     StatisticsAroundFault,
     TrafficResult,
@@ -59,6 +61,14 @@ def _build_row(fault: str, phase: str, figures: RequestStatistics | None) -> Tra
     return TrafficRow(fault, phase, cells, has_errors=figures.failed > 0)
 
 
+def describe_caveats(traffic: TrafficResult) -> Iterator[str]:
+    """Yield what a reader must know before the figures of an entry of `traffic`."""
+    if missed := describe_missed_rate(traffic):
+        yield missed
+    if traffic.timing == WITH_COMMAND_START:
+        yield f"{COMMAND_START_NOTE}, which can take longer than the system's answer"
+
+
 def describe_missed_rate(traffic: TrafficResult) -> str:
     """Return a sentence if requests were skipped or late; otherwise ""."""
     rate = traffic.rate
@@ -91,8 +101,7 @@ def describe_outcomes(traffic: TrafficResult) -> str:
 
 def table_lines(traffic: TrafficResult, faults_max: int = FAULTS_SHOWN) -> Iterator[str]:
     """Yield the lines of a text table of request counts, error rates and latencies around each fault."""
-    if missed := describe_missed_rate(traffic):
-        yield f"  {missed}"
+    yield from (f"  {caveat}" for caveat in describe_caveats(traffic))
     yield _format_line("", HEADS)
     for row in traffic_table_rows(traffic, faults_max):
         if row.fault:

@@ -21,7 +21,11 @@ def result_from_observations(evidence: RunObservations, world: str, seed: int) -
         steps=tuple(evidence.steps),
         samples=evidence.traffic.samples_so_far(),
         entries=tuple(
-            TrafficEntry(name=spec.name, rate=evidence.traffic.rates.get(number, RequestRate()))
+            TrafficEntry(
+                name=spec.name,
+                rate=evidence.traffic.rates.get(number, RequestRate()),
+                starts_commands=spec.has_command_per_operation or evidence.traffic.uses_commands(number),
+            )
             for number, spec in enumerate(evidence.scenario.traffic)
         ),
         rivals=find_rival_leaders(evidence.watches.answers, evidence.watches.sole_roles),

@@ -147,7 +147,9 @@ class ScriptActivityTracker:
             self._unread[workload] = result
         return result, works_again
 
-    async def measure_workload(self, result: WorkloadResult) -> TrafficResult | None:
+    async def measure_workload(
+        self, workload: WorkloadRunner, result: WorkloadResult
+    ) -> TrafficResult | None:
         """Return the figures of a finished workload; None if its clients have made no operation."""
         position, samples = result.traffic or 0, samples_of_workload(result)
         if not (requests := Requests.of(samples, position, result.ended)):
@@ -158,7 +160,8 @@ class ScriptActivityTracker:
             if fault.at < result.ended and (fault.ended is None or fault.ended > result.began)
         ]
         timing = VIRTUAL_TIME if self._automatic.testbed.has_virtual_time else REAL_TIME
-        return measure(Source(position, TrafficEntry(name=result.name), samples, requests), faults, timing)
+        entry = TrafficEntry(name=result.name, starts_commands=workload.spec.has_command_per_operation)
+        return measure(Source(position, entry, samples, requests), faults, timing)
 
     def mark_findings_read(self, workload: WorkloadRunner) -> None:
         """Record that the script has read a workload's failure, so that it no longer fails the run."""

@@ -87,7 +87,9 @@ class Workload:
         """
         if self._result is None:
             raise ValueError("a workload has its figures at its end: call finish() first")
-        figures = self._session.wait_for(self._session.run.script.measure_workload(self._result))
+        figures = self._session.wait_for(
+            self._session.run.script.measure_workload(self._clients, self._result)
+        )
         if figures is None:
             raise Undecided(f"{self._result.name} has made no operation: let it run longer")
         return figures

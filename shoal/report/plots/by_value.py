@@ -50,6 +50,7 @@ def plots_by_value(sweep: SweepFigures, traffic_names: Mapping[int, str]) -> Ite
                     series=series,
                     legend_title=others[0] if others else "",
                     is_virtual=sweep.is_virtual,
+                    has_command_start=sweep.has_command_start,
                     ticks=ticks,
                     is_numeric=is_numeric,
                 )

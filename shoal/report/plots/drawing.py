@@ -18,7 +18,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullLocator
 from shoal.report.markup import SafeHtml
 from shoal.report.plots.plot import Plot, Series
 from shoal.report.plots.points import GENERATOR, LABELS
-from shoal.scenario.results.traffic_figures import VIRTUAL_TIME_NOTE
+from shoal.scenario.results.traffic_figures import COMMAND_START_NOTE, VIRTUAL_TIME_NOTE
 
 INK, SOFT, GRID, PAPER, FAULT = "#1f2328", "#5d6670", "#d9dce0", "#fffffe", "#eef0f2"
 _IN_PAGE = {INK: "--ink", SOFT: "--soft", GRID: "--line", PAPER: "--card", FAULT: "--faint"}
@@ -108,6 +108,8 @@ def _footnote(plot: Plot) -> str:
         sentences.append(f"Steps of {plot.width_s:g} s.")
     if plot.fault and plot.fault[1]:
         sentences.append("Grey: the fault.")
+    if plot.has_command_start:
+        sentences.append(f"In this sweep, {COMMAND_START_NOTE}.")
     lines = textwrap.wrap(" ".join(sentences), 90)
     return "\n".join([*lines, f"Measured {VIRTUAL_TIME_NOTE}."] if plot.is_virtual else lines)
 

@@ -120,6 +120,7 @@ class OverTime:
                         series=series,
                         legend_title=self._names[0] if self._names else "",
                         is_virtual=self._sweep.is_virtual,
+                        has_command_start=self._sweep.has_command_start,
                         fault=self._fault_span(),
                         width_s=width_s[number],
                     )

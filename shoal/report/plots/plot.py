@@ -11,7 +11,7 @@ from shoal.report.plots.points import GENERATOR, Figure, SweepFigures, Values
 from shoal.report.tables import Row
 from shoal.report.tables.cells import format_line
 from shoal.report.tables.varied import number_columns, varied_cells
-from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME
+from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME, WITH_COMMAND_START
 
 SERIES_MAX = 8
 TITLES = {
@@ -58,6 +58,8 @@ class Plot:
     series: Sequence[Series]
     legend_title: str
     is_virtual: bool
+    has_command_start: bool = False
+    """Whether latencies of the sweep include the start of a command."""
     ticks: Sequence[tuple[float, str]] = ()
     """The varied values as they were written; empty if the axis is the time."""
     is_numeric: bool = True
@@ -95,6 +97,7 @@ def file_name_of(figure: Figure, suffix: str, panel_number: int) -> str:
 def plot_as_csv(plot: Plot, sweep: SweepFigures) -> str:
     """Return the numbers of a plot as CSV, with a row for each mark."""
     numbers, name, rows = number_columns(sweep.varied), plot.figure.column, []
+    live_timing = WITH_COMMAND_START if plot.has_command_start else REAL_TIME
     for series in plot.series:
         for x, point, estimate in series.marks:
             row: Row = {**varied_cells(dict(zip(sweep.varied, point, strict=True)), numbers)}
@@ -106,5 +109,5 @@ def plot_as_csv(plot: Plot, sweep: SweepFigures) -> str:
             row["runs_with_value"] = estimate.runs
             if plot.figure.name == "recovery_s":
                 row["runs_not_recovered"] = estimate.not_recovered
-            rows.append(row | {"timing": VIRTUAL_TIME if plot.is_virtual else REAL_TIME})
+            rows.append(row | {"timing": VIRTUAL_TIME if plot.is_virtual else live_timing})
     return "".join(map(format_line, (rows[0], *(row.values() for row in rows))))

@@ -10,7 +10,7 @@ from shoal.report.tables import Row
 from shoal.report.tables.rows import clean_text
 from shoal.report.tables.varied import Varied, number_columns
 from shoal.scenario.results import columns
-from shoal.scenario.results.traffic_figures import REAL_TIME
+from shoal.scenario.results.traffic_figures import REAL_TIME, WITH_COMMAND_START
 
 type Values = tuple[str, ...]
 """A point: one value for each varied name."""
@@ -54,7 +54,7 @@ class SweepFigures:
         """How many runs each point has in its estimates. It can be 0."""
         self.verdicts: Counter[str] = Counter()
         self.distorted: list[Row] = []
-        self.is_virtual = self._has_traffic = False
+        self.is_virtual = self.has_command_start = self._has_traffic = False
         self._others = {*varied, *number_columns(varied).values(), *columns.KEYS, *columns.END_OF_RUNS}
         for row in runs:
             self._add(row)
@@ -62,7 +62,8 @@ class SweepFigures:
     def _add(self, row: Row) -> None:
         point = self.point_of(row)
         self.verdicts[str(row["verdict"])] += 1
-        self.is_virtual |= row["timing"] not in (None, REAL_TIME)
+        self.is_virtual |= row["timing"] not in (None, REAL_TIME, WITH_COMMAND_START)
+        self.has_command_start |= row["timing"] == WITH_COMMAND_START
         self._has_traffic |= row["recovery_state"] is not None
         self.sound[point] += not row["distorted"]
         if row["distorted"]:

@@ -9,7 +9,7 @@ from shoal.report.tables.varied import Varied, number_columns, varied_cells
 from shoal.scenario.files.grid import Point
 from shoal.scenario.results import columns
 from shoal.scenario.results.result import Result
-from shoal.scenario.results.traffic_figures import RequestStatistics, TrafficResult
+from shoal.scenario.results.traffic_figures import WITH_COMMAND_START, RequestStatistics, TrafficResult
 from shoal.system.masking.known import known_secrets
 lazy from shoal.scenario.results.requests import column_of, positions_of
 
@@ -71,8 +71,9 @@ class RunTables:
                 head = f"generator_{head}"
             row[head] = number
         reason = result.failures[0].sentence.partition("\n")[0] if result.failures else ""
+        has_command_start = any(traffic.timing == WITH_COMMAND_START for traffic in result.traffic)
         return row | {
-            "timing": result.timing,
+            "timing": WITH_COMMAND_START if has_command_start else result.timing,
             "distorted": bool(result.distortions),
             "distortion": clean_text("; ".join(result.distortions)) or None,
             "verdict_reason": clean_text(reason)[:REASON_MAX] or None,
@@ -93,15 +94,15 @@ class RunTables:
 
     def _seconds(self) -> Iterator[Cells]:
         for source in self.result.sources():
-            name = clean_text(source.entry.name)
+            name, timing = clean_text(source.entry.name), source.entry.timing_in(self.result.timing)
             for start, covered_s, answers, sent in source.requests.intervals():
                 requests, errors, _, *percentiles = _figures(sent)
                 figures = requests, errors, answers, *percentiles
-                yield source.position + 1, name, round(start), covered_s, *figures, self.result.timing
+                yield source.position + 1, name, round(start), covered_s, *figures, timing
 
     def _requests(self) -> Iterator[Cells]:
-        timing = self.result.timing
-        for position, _, samples, _ in self.result.sources():
+        for position, entry, samples, _ in self.result.sources():
+            timing = entry.timing_in(self.result.timing)
             statuses = [failure.status or None for failure in samples.failures]
             errors = [clean_text(failure.said or failure.cause) or None for failure in samples.failures]
             order = positions_of(samples, position)
@@ -128,7 +129,7 @@ class RunTables:
                 met = by_step[fault.step]
                 source = traffic.traffic + 1, clean_text(traffic.name)
                 periods = (*_figures(met.before), *_figures(met.during), *_figures(met.after))
-                yield *head, *source, met.recovery_s, met.recovery_state, *periods, result.timing
+                yield *head, *source, met.recovery_s, met.recovery_state, *periods, traffic.timing
 
 
 def tables_of(result: Result, label: Label | None = None) -> RunTables:

@@ -17,7 +17,7 @@ async def record_overhead(recording: WorkloadRecording, docker: DockerClient, te
     living = [name for name in known if not docker.was_container_host_killed(name)]
     if not living or (spec.rate is None and not spec.latency):
         return
-    if spec.system or spec.client:
+    if not spec.has_command_per_operation:
         recording.overhead_s = round(await _relay_s(docker.containers[living[0]].node, testbed), 6)
         return
     recording.overhead_s = overhead_s = round(await docker.overhead_s(living[0]), 6)

@@ -168,6 +168,10 @@ class BackgroundTrafficRunner:
         """Whether the requests have ended because the run can keep no more."""
         return len(self.samples) >= SAMPLES_MAX
 
+    def uses_commands(self, number: int) -> bool:
+        """Return whether the requests of this entry of `traffic` are commands in the client's container."""
+        return number in self._senders and self._senders[number].uses_commands
+
     def samples_so_far(self) -> Samples:
         """Return the recorded requests, to which nothing will be added."""
         return self.samples[:] if self._unfinished else self.samples

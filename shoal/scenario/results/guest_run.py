@@ -21,7 +21,6 @@ ID = re.compile(
     r"-([0-9a-f]{8})([01])([0-9a-f]{8})([0-9a-f]{8})"
 )
 """The fields of ReplayId."""
-COMPUTING_IS_FREE = "computing takes no time in the guest kernel, so times show only the network and waits"
 
 
 @dataclass(frozen=True, slots=True)

@@ -57,7 +57,7 @@ def measure(source: Source, faults: Sequence[FaultEffect], timing: str) -> Traff
     return TrafficResult(
         traffic=source.position,
         name=source.entry.name,
-        timing=timing,
+        timing=source.entry.timing_in(timing),
         total=total,
         recovery_s=worst.after_s,
         recovery_state=worst.state,

@@ -11,6 +11,9 @@ REAL_TIME, VIRTUAL_TIME = "real", "virtual: computing is not counted"
 VIRTUAL_TIME_NOTE = "on virtual time: computing is not counted"
 RANDOM_LATENCIES = ", and the seed has added random latencies"
 """What follows each of the two for a seed of a search."""
+COMMAND_START_NOTE = "latencies include the start of a command"
+WITH_COMMAND_START = f"{REAL_TIME}: {COMMAND_START_NOTE}"
+"""How live traffic was timed if each request is a process, whose start can take longer than its answer."""
 
 type RecoveryState = Literal["recovered", "no outage", "not recovered", "no requests", "no fault"]
 
@@ -66,6 +69,12 @@ class TrafficEntry(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     rate: RequestRate = msgspec.field(default_factory=RequestRate)
+    starts_commands: bool = False
+    """Whether each of its requests is a new process in the client's container."""
+
+    def timing_in(self, run_timing: str) -> str:
+        """Return how its requests were timed. On virtual time, the start of a process is only computing."""
+        return WITH_COMMAND_START if self.starts_commands and run_timing == REAL_TIME else run_timing
 
 
 class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):

@@ -290,6 +290,11 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         return ScenarioClient(command=self.client) if isinstance(self.client, tuple) else self.client
 
     @property
+    def has_command_per_operation(self) -> bool:
+        """Whether this is a workload that starts a command for each operation."""
+        return bool(self.model) and not (self.system or self.client)
+
+    @property
     def carry_spec(self) -> ScenarioCarry | None:
         """The value of `carry` as a ScenarioCarry, even if the file gives only the name of a field."""
         return ScenarioCarry(field=self.carry) if isinstance(self.carry, str) else self.carry

@@ -7,12 +7,15 @@ import sys
 
 import numpy as np
 import pytest
+from msgspec.structs import replace
 
 from shoal.engines.simulator.play import play
 from shoal.report.summary import summary
+from shoal.report.sweep_table import sweep_lines
 from shoal.report.tables import FILES, Label, RunTables, TableFolder, tables_of
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.vary import read_grid
+from shoal.scenario.results.guest_run import GuestRun
 from shoal.system.masking.known import known_secrets
 from shoal.system.masking.rules import Source
 from tests.support.measured import fault, open_loop, request, result_of
@@ -142,6 +145,30 @@ def test_the_summary_the_json_and_the_files_agree_and_name_virtual_time(tmp_path
     assert f"served again {traffic['recovery_s']:.3g} s after it began" in text
     for where in (text, traffic["timing"], *(rows_of(tmp_path, name[:-4])[0]["timing"] for name in FILES)):
         assert "computing is not counted" in where
+
+
+@pytest.mark.parametrize("samples", [STEADY, []])
+def test_the_summary_of_a_guest_run_says_once_that_computing_is_not_counted(samples):
+    guest = GuestRun(id="", fingerprint="", output="", inputs={}, calls=1)
+    lines = summary(parse(CUT), result_of(samples, world="guest kernel", guest=guest))
+    said = [line for line in lines if "computing" in line]
+    assert said == ["measured on virtual time: computing is not counted"]
+
+
+def test_live_latencies_that_include_the_start_of_a_command_say_so(tmp_path):
+    workload = "{from: probe, model: counter, add: [echo], read: [echo, '0']}"
+    scenario = parse(CUT.replace("timeout: 200ms}", f"rate: 20}}, {workload}").replace("every: 50ms, ", ""))
+    result = replace(play(scenario).result, world="live")
+    TableFolder(tmp_path).append(tables_of(result))
+    marked = "real: latencies include the start of a command"
+    assert rows_of(tmp_path, "runs")[0]["timing"] == marked
+    for name in ("seconds", "requests", "faults"):
+        timings = {(row["traffic"], row["timing"]) for row in rows_of(tmp_path, name)}
+        assert timings == {("1", "real"), ("2", marked)}
+    assert "\n".join(summary(scenario, result)).count("include the start of a command") == 1
+    notes = "\n".join(sweep_lines([tables_of(result).run()], {}))
+    assert "include the start of a command" in notes
+    assert "virtual" not in notes
 
 
 @pytest.mark.long
