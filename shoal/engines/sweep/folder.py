@@ -14,6 +14,7 @@ import msgspec
 from shoal.cluster.locks import try_command_lock
 from shoal.engines.sweep.identity import SweepIdentity
 from shoal.engines.sweep.plan import PlannedRun, SweepRequest
+from shoal.judge.verdict import EXIT_CODES
 from shoal.report.folder import SWEEP_FILE
 from shoal.report.tables import FILES, Label, Row, TableFolder
 from shoal.report.tables.rows import clean_text
@@ -67,18 +68,24 @@ class SweepFolder:
         return folder
 
     def read_runs(self) -> list[Row]:
-        """Return the rows of runs.csv. Raises Unsupported if somebody has changed the file."""
+        """Return the rows of runs.csv. Raises Unsupported if somebody has changed a table."""
         rows = list(self.tables.read("runs"))
         try:
-            keys = {self.key_of(self.run_of(row)) for row in rows if {"verdict", "distorted"} <= row.keys()}
+            keys = {self.key_of(self.run_of(row)) for row in rows if _is_intact(row)}
         except KeyError, ValueError:
             keys = set()
         # Without that file, a resume would take all other rows for those of unfinished runs.
         file = self.path / "runs.csv"
         is_lost = not file.exists() and len([*self.path.glob(f"{RUNS}/**/verdict.json")]) > 1
-        if is_lost or len(keys) != len(rows):
-            raise Unsupported(f"{file} is not as Shoal wrote it: restore it, or {_ELSEWHERE}")
+        changed = file if is_lost or len(keys) != len(rows) else self.tables.find_other_heads()
+        if changed:
+            raise Unsupported(f"{changed} is not as Shoal wrote it: restore it, or {_ELSEWHERE}")
         return rows
+
+
+def _is_intact(row: Row) -> bool:
+    # A spreadsheet saves false as FALSE, which is a text, and would have every run played again.
+    return row.get("verdict") in EXIT_CODES and isinstance(row.get("distorted"), bool)
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from shoal.report.tables.cells import format_line, parse_cell, parse_text
 from shoal.report.tables.rows import HEADS, Label, Row, RunTables, clean_text
-from shoal.report.tables.varied import Varied, number_columns
+from shoal.report.tables.varied import Varied, number_columns, varied_cells
 from shoal.scenario.results import columns
 
 FILES = tuple(f"{table}.csv" for table in ("runs", *HEADS))
@@ -80,6 +80,14 @@ class TableFolder:
                 head: (parse_text(field) or None) if keeps_text else parse_cell(field)
                 for head, keeps_text, field in zip(heads, is_text, fields, strict=False)
             }
+
+    def find_other_heads(self) -> Path | None:
+        """Return a file beside runs.csv whose columns are not Shoal's, so that its rows have no key."""
+        key = [*varied_cells(dict.fromkeys(self.varied, ""), number_columns(self.varied)), *columns.KEYS]
+        for table, heads in HEADS.items():
+            if next(self.fields(table), None) not in (None, [*key, *heads]):
+                return self._path(table)
+        return None
 
     def key_of_label(self, label: Label) -> Key:
         """Return the key that the rows of this run have, or will have."""
