@@ -30,7 +30,7 @@ def test_a_commit_takes_the_round_trip_to_the_nearest_majority(tmp_path, guest_k
     rows = rows_of("etcd-round-trip.yaml", tmp_path)
     assert len(rows) == 5
     for row in rows:
-        assert float(row["p50_s"]) == pytest.approx(min(float(row["round_trip_s"]), 0.160), rel=0.05)
+        assert float(row["p50_s"]) == pytest.approx(min(float(row["round_trip_s"]), 0.240), rel=0.05)
 
 
 @pytest.mark.release

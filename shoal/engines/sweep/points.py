@@ -70,7 +70,8 @@ class PointReader:
         return loaded
 
     def _validate(self) -> None:
-        deadline, choices = time.monotonic() + VALIDATION_S, {}
+        deadline = time.monotonic() + VALIDATION_S
+        choices: dict[bool, EngineChoice] = {}
         for name, point in self._points_to_validate():
             loaded = self.load(point)
             if name:

@@ -12,7 +12,7 @@ type Varied = Mapping[str, Sequence[str]]
 def unit_of(values: Sequence[str]) -> str | None:
     """Return the base unit of the values of a name: "" for plain numbers, and None if they have no one."""
     quantities = [quantity_of(value) for value in values]
-    if None in quantities:
+    if None in quantities or all(value.endswith("m") for value in values):  # minutes, or megabytes?
         return None
     units = {unit for number, unit in filter(None, quantities) if number or unit}  # 0 needs no unit
     if len(units) > 1:

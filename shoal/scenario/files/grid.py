@@ -16,6 +16,8 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.values import parse_bandwidth
 from shoal.scenario.schema.variables import is_permitted_variable
 from shoal.scenario.validation.limits import Problem
+from shoal.system.masking.rules import Source, secret_texts
+from shoal.system.masking.vocabulary import is_ordinary_phrase
 
 KEY = "vary"
 NAMES_MAX = 20
@@ -136,6 +138,8 @@ def _figure_names(parsed: dict[str, Any]) -> Iterator[object]:
 def _problem_of_values(name: str, values: Sequence[str]) -> str:
     if not values or not all(values):
         return f"{name} lacks a value: write a list, as in [1, 2, 5]"
+    if any(secret_texts(name, value, Source.AMBIENT, is_ordinary_phrase) for value in values):
+        return f"a value of {name} looks like a secret, and tables and file names would show it: vary a label"
     seen: dict[object, str] = {}
     for value in values:
         meaning = quantity_of(value) or value

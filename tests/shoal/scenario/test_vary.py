@@ -80,6 +80,7 @@ links: [{round_trip: "${rtt}", loss: "${loss}"}]
         ("vary: {n: 3}\nnodes: ${n}", "write the values of n as a list"),
         ("vary: {n: []}\nnodes: ${n}", "n lacks a value"),
         ("vary: {n: [2, 3]}", r'nothing uses n: write "\$\{n\}"'),
+        ("vary: {db_password: [Xk29fj3kQ]}\ntitle: ${db_password}", "db_password looks like a secret"),
         ("vary: {a-b: [2]}", "a varied name has only letters"),
         ("vary: {p: [5%, 0.05]}\ntitle: ${p}", "p has the value 5% twice"),
         ("vary: {n: [2, many]}\nnodes: ${n}", r"line 2, column 1: a whole number .* \(with n=many\)"),

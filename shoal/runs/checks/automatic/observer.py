@@ -102,7 +102,7 @@ class ProgramObserver:
                 )
             self._of_last_end = await prober.watch_containers()
         else:  # the swarm has its own check of recovery, but that cannot see a request that is wrong
-            working = set(itertools.compress(*map(traffic.samples.column, ("traffic", "ok"))))
+            working = set(itertools.compress(traffic.samples.column("traffic"), traffic.samples.column("ok")))
             requests = {number: spec for number, spec in requests.items() if number not in working}
             if not requests:
                 return
@@ -250,7 +250,8 @@ class ProgramObserver:
 def _times_of_answers(samples: Samples) -> dict[tuple[int, int], list[float]]:
     """Return when requests have succeeded, by their entry and server; at most about once a millisecond."""
     times: dict[tuple[int, int], list[float]] = {}
-    columns = map(samples.column, ("ok", "traffic", "server", "at", "took_s"))
+    column = samples.column
+    columns = column("ok"), column("traffic"), column("server"), column("at"), column("took_s")
     for ok, number, server, at, took_s in zip(*columns, strict=True):
         if ok:
             moments = times.setdefault((number, server), [])
