@@ -89,6 +89,11 @@ class Topology(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         for source, destination in given:
             raise ValueError(f"the link from {source} to {destination} does not join two sites")
 
+    def with_ideal_links(self) -> Topology:
+        """Return the same sites with links that have no effect."""
+        links = tuple(Link(source=link.source, destination=link.destination) for link in self.links)
+        return msgspec.structs.replace(self, links=links)
+
     def site_of(self, host: str) -> str:
         """Return the site of a host; "" if no site lists it."""
         return next((site for site, hosts in self.sites.items() if host in hosts), "")

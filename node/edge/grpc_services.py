@@ -32,6 +32,7 @@ def make_operator_services(
             telemetry,
             agent.container_records.all_newest_first,
             reports.connect_to_new_followers,
+            agent.site.change_links,
         ),
         add_InspectionServiceServicer_to_server: InspectionService(
             agent.status,

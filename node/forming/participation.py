@@ -58,7 +58,7 @@ class SwarmBackgroundWorkRunner:
     """Called with (task name, exception) when a task crashes."""
     idle_pause: Callable[[], Awaitable[None]]
     """Waits before each round of probes, if the node saves CPU time."""
-    store_round_trip_s: float = 0.0
+    store_round_trip_s: Callable[[], float] = lambda: 0.0
     _following: TaskScope | None = None
     _tasks: TaskScope | None = None
 
@@ -80,7 +80,7 @@ class SwarmBackgroundWorkRunner:
         tasks.start_with_restarts(
             partial(self.balancers.follow_swarm_changes, clock, self.telemetry), "balancers", clock
         )
-        timeout_s = TIMEOUT_S + ROUND_TRIPS_TO_ENTER * self.store_round_trip_s
+        timeout_s = TIMEOUT_S + ROUND_TRIPS_TO_ENTER * self.store_round_trip_s()
         try:
             async with timeouts.timeout(timeout_s):
                 await cache.wait_until(lambda view: view.revision > 0)

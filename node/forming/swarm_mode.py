@@ -100,7 +100,7 @@ class SwarmComponents:
             rng,
             self.failed,
             self.idle_pause,
-            config.topology.round_trip_to_store_s(config.name) if config.topology else 0.0,
+            lambda: config.topology.round_trip_to_store_s(config.name) if config.topology else 0.0,
         )
         self.formation = SwarmLifecycle(
             config,

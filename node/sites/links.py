@@ -19,7 +19,7 @@ from ..chaos.lateness import LatenessMeter
 from ..chaos.runs import TreatedParts, apply_faults_to_frame
 from ..datapath.counters import Counters
 from ..datapath.drops import DropReason
-from ..errors import InvalidParameter
+from ..errors import Conflict, InvalidParameter
 from ..interfaces import Clock, LinkQueueTimes
 from ..model.delays import LinkTraffic
 from ..topology import Link, Topology
@@ -91,21 +91,26 @@ class LinkDirection:
     """Applies one direction of a link to the packets that this node puts on it, and counts those it gets."""
 
     def __init__(self, link: Link, topology: Topology, parts: NodeParts) -> None:
-        self.link, self._parts = link, parts
+        self._parts = parts
+        self._packets = self._bytes = self._drops = 0
+        self.set_link(link, topology)
+
+    def set_link(self, link: Link, topology: Topology) -> None:
+        """Apply ``link`` to all further packets. Raises InvalidParameter."""
+        self.link, queues = link, self._parts.queues
         self._appliers: list[FaultApplier] = []
         self._dropping: list[tuple[FaultApplier, DropReason]] = []
         """The impairments for which each hit is a drop."""
         for kind in build_impairments(link, topology):
             lasting = Fault("link", kind, Scope(), 0.0, math.inf)
             if isinstance(kind, Bandwidth):
-                applier: FaultApplier = _SharedQueueApplier(lasting, parts.queues, topology.links.index(link))
+                applier: FaultApplier = _SharedQueueApplier(lasting, queues, topology.links.index(link))
             else:
                 applier = FaultApplier(lasting, 0)
             self._appliers.append(applier)
             if isinstance(kind, Loss | MtuLimit):
                 reason = DropReason.LINK_LOSS if isinstance(kind, Loss) else DropReason.LINK_MTU
                 self._dropping.append((applier, reason))
-        self._packets = self._bytes = self._drops = 0
 
     def carry(self, frame: bytes, extra_bytes: int, flow: int, entered_at: float) -> TreatedParts:
         """Return the parts of a frame that get across, each with its delay, and count the drops.
@@ -177,6 +182,19 @@ class SiteLinks:
             if self.site in (link.source, link.destination)
         }
         self._site_of = {host: site for site, hosts in topology.sites.items() for host in hosts}
+
+    def change_links(self, topology: Topology) -> None:
+        """Take the links of a topology with the same sites. Raises InvalidParameter and Conflict."""
+        if topology.with_ideal_links() != self.topology.with_ideal_links():
+            raise InvalidParameter("only the links of a running host can change, not the sites")
+        now = self.parts.clock.now()
+        for place, link in enumerate(topology.links):
+            build_impairments(link, topology)  # so that an invalid link changes nothing
+            if self.parts.queues[place] > now:
+                raise Conflict(f"packets still wait for the link {link.route}: try again later")
+        self.topology = topology
+        for route, direction in self._directions.items():
+            direction.set_link(topology.link_between(*route), topology)
 
     def site_of(self, host: str) -> str:
         """Return the site of a host. An unknown peer, such as a VXLAN device of the kernel, is nearby."""

@@ -2,11 +2,15 @@
 
 from collections.abc import Callable
 
+from msgspec.structs import force_setattr
+
 from shoal.kvstore.store import Store
 
 from ..config import NodeConfig
+from ..errors import InvalidParameter
 from ..interfaces import Channel, ControlRpcTransport, Underlay
 from ..model.delays import LinkTraffic
+from ..topology import Topology
 from .control import DistantControlTransport
 from .links import NodeParts, SiteLinks
 from .machine_link import MachineLink
@@ -22,6 +26,16 @@ class SitePlacement:
     def __init__(self, config: NodeConfig, parts: NodeParts) -> None:
         self._links = None if config.topology is None else SiteLinks(config.topology, config.name, parts)
         self._underlay: LinkedUnderlay | None = None
+        self._config = config
+
+    def change_links(self, topology: Topology) -> None:
+        """Take the links of a topology with the same sites. Raises InvalidParameter and Conflict."""
+        if self._links is None:
+            raise InvalidParameter(f"{self._config.name} lies in no site, so it has no links to change")
+        if problem := topology.problem_of_host(self._config.name, self._config.lease_s):
+            raise InvalidParameter(problem)
+        self._links.change_links(topology)
+        force_setattr(self._config, "topology", topology)  # all parts of the node share this one object
 
     def wrap_store(self, store: Store) -> Store:
         """Return the swarm's store at its distance from this node."""

@@ -9,7 +9,7 @@ from shoal.kvstore.wrapper import StoreWrapper
 
 from ..interfaces import Clock
 from ..tasks import start_task
-from .links import SiteLinks
+from .links import LinkDirection, SiteLinks
 
 BATCHES_MAX = 1024
 """The most batches of a watch that are on their way. Further batches wait in the store."""
@@ -39,7 +39,7 @@ class DistantStore(StoreWrapper):
         async with AsyncExitStack() as stack:
             await self._links.wait_for_message(self._there)
             batches = await stack.enter_async_context(self._inner.watch(prefix, revision))
-            delayed = _DelayedWatch(batches, self._links.parts.clock, self._back.link.delay_s)
+            delayed = _DelayedWatch(batches, self._links.parts.clock, self._back)
             stack.push_async_callback(delayed.close)
             yield delayed
 
@@ -47,8 +47,8 @@ class DistantStore(StoreWrapper):
 class _DelayedWatch:
     """Reads ahead, so that the delays of a watch's batches overlap as they do on a wire."""
 
-    def __init__(self, batches: AsyncIterator[WatchEventBatch], clock: Clock, delay_s: float) -> None:
-        self._clock, self._delay_s = clock, delay_s
+    def __init__(self, batches: AsyncIterator[WatchEventBatch], clock: Clock, back: LinkDirection) -> None:
+        self._clock, self._back = clock, back
         self._on_way: asyncio.Queue[tuple[float, WatchEventBatch | Exception]] = asyncio.Queue(BATCHES_MAX)
         self._reader = start_task(self._read_ahead(batches), "delayed watch")
 
@@ -56,9 +56,9 @@ class _DelayedWatch:
         try:
             while True:
                 batch = await anext(batches)
-                await self._on_way.put((self._clock.now() + self._delay_s, batch))
+                await self._on_way.put((self._clock.now() + self._back.link.delay_s, batch))
         except Exception as error:  # noqa: BLE001 - __anext__ raises it, after the batches before it
-            await self._on_way.put((self._clock.now() + self._delay_s, error))
+            await self._on_way.put((self._clock.now() + self._back.link.delay_s, error))
 
     def __aiter__(self) -> _DelayedWatch:
         return self

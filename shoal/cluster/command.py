@@ -11,6 +11,8 @@ COMMAND_BYTES_MAX = 4096
 WAIT_S_MAX = 3600.0
 GRACE_S_MAX = 60.0
 """The longest time that a container gets to exit when its cluster stops."""
+NEW_TOPOLOGY = "new-topology.json"
+"""The file in a cluster's directory that "record-links" reads, because it may be too long for a command."""
 
 
 class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -22,6 +24,7 @@ class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     command: Literal[
         "restart", "stop", "add-nodes",
         "lose-store-member", "restore-store-members", "start-swarm-store", "remove-swarm-store",  # live
+        "record-links",  # live
         "kill", "pause", "resume", "wait", "save", "rewind",  # simulated
     ]  # fmt: skip
     node: str = ""

@@ -5,17 +5,21 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Protocol
 
+import msgspec
+
+from shoal.system.decoding import prepared
 from shoal.system.machine import timeouts
 
 from ...chaos.container_ports import describe_unaffected_containers
 from ...chaos.faults import Fault, FaultInjectionRequest, is_hidden
 from ...chaos.kinds import Plane
 from ...chaos.table import ActiveFault, FaultCount
-from ...errors import Failed, TimedOut, Unavailable
+from ...errors import Failed, InvalidParameter, TimedOut, Unavailable
 from ...interfaces import Clock, Telemetry, Timer
 from ...keeper.clocks import kernel_supports_clock_faults
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
+from ...topology import Topology
 from .errors import convert_errors_to_grpc_status
 from .messages import active_fault_to_protobuf, fault_count_to_protobuf, injection
 
@@ -57,6 +61,7 @@ class ChaosService:
     _telemetry: Telemetry
     _containers: Callable[[], Iterable[ContainerRecord]]
     _connect_to_followers: Callable[[], None] | None = None
+    _change_links: Callable[[Topology], None] | None = None
     _ends: dict[str, Timer] = field(init=False, default_factory=dict)
     """Timers by fault id: each emits an event when its fault ends by itself."""
 
@@ -136,6 +141,17 @@ class ChaosService:
             if not await self._wait_for_fast_path(timeouts.HANG_S):
                 raise TimedOut(f"the kernel still forwards packets past the agent: {timeouts.REMEDY}")
         return chaos_pb2.FollowCallsResponse()
+
+    async def ChangeLinks(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        async with convert_errors_to_grpc_status(context):
+            if self._change_links is None:
+                raise Unavailable("a simulated host keeps its links: start another cluster")
+            try:
+                topology = msgspec.json.decode(request.topology, type=prepared(Topology))
+            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+                raise InvalidParameter(f"this is not a topology: {error}") from None
+            self._change_links(topology)
+        return chaos_pb2.ChangeLinksResponse()
 
     def _visible_faults(self) -> list[ActiveFault]:
         return [

@@ -30,6 +30,7 @@ from ...rpc.v1 import (
     log_pb2,
     log_pb2_grpc,
 )
+from ...topology import Topology
 from ..tls.credentials import ReloadingTlsCredentials
 from .channels import PING_S, connect
 from .errors import convert_grpc_status_to_errors
@@ -159,6 +160,11 @@ class NodeClient:
     async def follow_calls(self) -> None:
         """Make the node report calls to the new followers in its directory (telemetry/call_reports.py)."""
         await self._call_rpc(self._chaos.FollowCalls, chaos_pb2.FollowCallsRequest())
+
+    async def change_links(self, topology: Topology) -> None:
+        """Give the node other links between the same sites. Raises InvalidParameter and Conflict."""
+        request = chaos_pb2.ChangeLinksRequest(topology=msgspec.json.encode(topology))
+        await self._call_rpc(self._chaos.ChangeLinks, request)
 
     # -- log --------------------------------------------------------------------------------------
 

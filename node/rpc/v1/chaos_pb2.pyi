@@ -384,3 +384,13 @@ class FollowCallsRequest(_message.Message):
 class FollowCallsResponse(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+
+class ChangeLinksRequest(_message.Message):
+    __slots__ = ("topology",)
+    TOPOLOGY_FIELD_NUMBER: _ClassVar[int]
+    topology: bytes
+    def __init__(self, topology: _Optional[bytes] = ...) -> None: ...
+
+class ChangeLinksResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

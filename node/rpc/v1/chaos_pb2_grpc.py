@@ -55,6 +55,11 @@ class ChaosServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.FromString,
                 _registered_method=True)
+        self.ChangeLinks = channel.unary_unary(
+                '/node.rpc.v1.ChaosService/ChangeLinks',
+                request_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksResponse.FromString,
+                _registered_method=True)
 
 
 class ChaosServiceServicer:
@@ -91,6 +96,14 @@ class ChaosServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ChangeLinks(self, request, context):
+        """ChangeLinks gives the node other links between the same sites, until it restarts. A sweep calls it
+        between two runs. ALREADY_EXISTS if packets still wait in a link's queue.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ChaosServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -113,6 +126,11 @@ def add_ChaosServiceServicer_to_server(servicer, server):
                     servicer.FollowCalls,
                     request_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.SerializeToString,
+            ),
+            'ChangeLinks': grpc.unary_unary_rpc_method_handler(
+                    servicer.ChangeLinks,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -224,6 +242,33 @@ class ChaosService:
             '/node.rpc.v1.ChaosService/FollowCalls',
             node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ChangeLinks(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.ChaosService/ChangeLinks',
+            node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_chaos__pb2.ChangeLinksResponse.FromString,
             options,
             channel_credentials,
             insecure,

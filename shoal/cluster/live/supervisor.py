@@ -23,7 +23,9 @@ import sys
 import time
 from functools import partial
 
-from shoal.cluster.command import GRACE_S_MAX, Command
+import msgspec
+
+from shoal.cluster.command import GRACE_S_MAX, NEW_TOPOLOGY, Command
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.layout import add_node_entries
 from shoal.cluster.live import node_processes
@@ -38,6 +40,8 @@ from shoal.cluster.processes import fork, identify_process, send_signal
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.cluster.stored_data import has_data
 from shoal.node.config import LanNeighborAddresses
+from shoal.node.topology import Topology
+from shoal.system.decoding import prepared
 from shoal.system.linux.syscalls import pidfd_open
 from shoal.system.versions.code_digest import code_digest
 lazy from shoal.cluster.authority import create_credentials, sync_credentials
@@ -272,6 +276,8 @@ class LiveClusterSupervisor:
                 self.stopping = True
             case "add-nodes":
                 self._add_agents(command.nodes, command.managers)
+            case "record-links":
+                self._record_links()
             case "restart":
                 self._restart_agent(self.cluster.node_by_name(command.node))
             case "kill" | "pause" | "resume" | "wait" | "save" | "rewind":
@@ -309,6 +315,14 @@ class LiveClusterSupervisor:
             self._fork_agent(entry, [entry])
         self._save_and_announce_cluster_state()
         self.services.operator_ports.open(cluster.nodes[count:])
+
+    def _record_links(self) -> None:
+        """Put the links that the running nodes have taken into the record, from which nodes restart."""
+        content = (self.cluster.directory / NEW_TOPOLOGY).read_bytes()
+        topology = msgspec.json.decode(content, type=prepared(Topology))
+        for entry in self.cluster.nodes:
+            entry.config = msgspec.structs.replace(entry.config, topology=topology)
+        self.cluster.save_record()
 
     def _restart_agent(self, entry: NodeEntry) -> None:
         """Stop a node's process if it is running, and fork a new process for the node."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 from typing import Any
 
 from shoal.cluster import lifecycle
@@ -11,10 +12,12 @@ from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.docker import api
 from shoal.docker.api.client import EngineClient
 from shoal.docker.api.errors import EngineApiError
+from shoal.engines.live.link_change import change_links
 from shoal.engines.live.temporary import cluster_options_for, temporary_cluster
 from shoal.scenario.schema.host_fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import ExecStep, Scenario
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
+from shoal.scenario.schema.topology import settings_for, topology_of
 
 
 class ReusedCluster:
@@ -32,8 +35,8 @@ class ReusedCluster:
         self, scenario: Scenario, progress: lifecycle.Progress, model: Mapping[str, Any] | None
     ) -> Iterator[str]:
         """Yield the name of a cluster that fits a scenario, and start one if need be. Raises ClusterError."""
-        options = cluster_options_for(scenario, model)
-        if options != self._options or not self._is_as_new():
+        options = fixed_options_for(scenario, model)
+        if options != self._options or not self._is_as_new() or not self._try_to_set_links(scenario):
             self.close()
             if ignored_interrupts:
                 raise KeyboardInterrupt
@@ -55,6 +58,23 @@ class ReusedCluster:
 
     def _is_as_new(self) -> bool:
         return self._objects_at_start is not None and _objects_of(self._name) == self._objects_at_start
+
+    def _try_to_set_links(self, scenario: Scenario) -> bool:
+        # Also if the links stay the same: hosts refuse while packets of the last run fill a link's queue.
+        if (topology := topology_of(scenario)) is not None:
+            try:
+                change_links(self._name, topology)
+            except ClusterError:
+                return False
+        return True
+
+
+def fixed_options_for(scenario: Scenario, model: Mapping[str, Any] | None) -> ClusterOptions:
+    """Return the options of a scenario's cluster without its links, which can change while it runs."""
+    options = cluster_options_for(scenario, model)
+    if (topology := topology_of(scenario)) is None:
+        return options
+    return replace(options, settings={**options.settings, **settings_for(topology.with_ideal_links())})
 
 
 def _objects_of(cluster: str) -> set[tuple[str, str]] | None:

@@ -12,8 +12,7 @@ from typing import Any
 from shoal.cluster.processes import ignored_interrupts
 from shoal.engines.live.command import LiveOptions
 from shoal.engines.live.play import play
-from shoal.engines.live.reused_cluster import ReusedCluster
-from shoal.engines.live.temporary import cluster_options_for
+from shoal.engines.live.reused_cluster import ReusedCluster, fixed_options_for
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.progress import without_repeats
 from shoal.engines.search.detours import play_past_accepted_failures
@@ -43,7 +42,7 @@ class ClusterPlayer(RunPlayer):
         self._cluster, self._log_set_up = ReusedCluster(), without_repeats(log)
 
     def set_up_of(self, loaded: LoadedPoint) -> object:
-        return cluster_options_for(loaded.scenario, loaded.model)
+        return fixed_options_for(loaded.scenario, loaded.model)
 
     def prepare_here(self, loaded: LoadedPoint, seed: int) -> Callable[[threading.Event], Measurement]:
         run = _LiveRun(

@@ -6,6 +6,7 @@ import statistics
 from itertools import permutations
 
 import pytest
+from msgspec.structs import replace
 
 from shoal.engines.simulator.snapshots import count_unaccounted_frames
 from shoal.node.chaos.faults import Direction
@@ -14,6 +15,7 @@ from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Plane
 from shoal.node.config import ConfigError, SettingsSource, merge_sources
 from shoal.node.datapath.drops import LINK_DROPS, DropReason
+from shoal.node.errors import Conflict, InvalidParameter
 from shoal.node.model.network import NetworkSpec
 from shoal.node.topology import Link, Topology
 from tests.shoal.engines.simulator.breaking import fault, heal, members, sandbox
@@ -205,6 +207,48 @@ def test_a_far_host_feels_its_distance_to_etcd_and_stays_a_member() -> None:
         assert (health.failures, health.round_trip_s) == (0, pytest.approx(0.3, abs=0.01))
 
     play(scenario, nodes=4, topology=two_sites({"delay_s": 0.15}))
+
+
+def change_links(world, topology) -> None:
+    for name in world.hosts:
+        world.running_agent(name).site.change_links(topology)
+
+
+def test_changed_links_apply_to_packets_calls_and_etcd() -> None:
+    async def scenario(world) -> None:
+        changed = two_sites({"delay_s": 0.15, "mtu": 1000})
+        change_links(world, changed)
+        await settle(world, 10)
+        addresses = await containers(world)
+        assert await round_trip_s(world, 1, addresses[3]) == pytest.approx(0.3, abs=WIRE_S)
+        assert not await send_datagrams(world, 1, 3, 1, 0, size=1200)
+        far, near = world.running_agent("node-3"), world.running_agent("node-1")
+        assert far.membership.health["node-1"].round_trip_s == pytest.approx(0.3, abs=0.01)
+        assert far.overview.read().topology == changed
+        begun = world.clock.now()
+        await far.swarm_cache.store.get("/absent")
+        assert world.clock.now() - begun == pytest.approx(0.3, abs=0.01)
+        await near.controller.create(NetworkSpec(name="news", driver="overlay"))
+        revision, begun = near.swarm_cache.view.revision, world.clock.now()
+        await far.swarm_cache.wait_until(lambda view: view.revision >= revision)
+        assert world.clock.now() - begun == pytest.approx(0.15, abs=0.01)
+
+    play(scenario, nodes=4, topology=two_sites({"delay_s": 0.01, "loss": 0.5}))
+
+
+def test_links_change_only_between_the_same_sites_and_with_empty_queues() -> None:
+    async def scenario(world) -> None:
+        await containers(world)
+        with pytest.raises(InvalidParameter, match="not the sites"):
+            change_links(world, replace(two_sites({}), store_site="us"))
+        await send_datagrams(world, 1, 3, 20, 0, size=1000)
+        with pytest.raises(Conflict, match="packets still wait for the link from eu to us"):
+            change_links(world, two_sites({}))
+        await settle(world, 10)
+        change_links(world, two_sites({}))
+        assert len(await send_datagrams(world, 1, 3, 20, 0, size=1000)) == 20
+
+    play(scenario, nodes=4, topology=two_sites({"bits_per_s": 32_000}))
 
 
 def test_a_far_host_catches_up_after_it_was_cut_off_from_etcd() -> None:

@@ -67,9 +67,7 @@ The figure is the time from the end of one run to the end of the next, without t
                 Row(
                     "a live run beyond its timeline, against 3 s", "s", "fault.extra", "fault.allowed", most=1
                 ),
-                Row(
-                    "the same if a varied link needs a new cluster", "s", "link.extra", "link.allowed", most=1
-                ),
+                Row("the same with a varied link", "s", "link.extra", "link.allowed", most=1),
             ),
         ),
     ),

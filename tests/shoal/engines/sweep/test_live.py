@@ -7,6 +7,7 @@ import click
 import pytest
 from msgspec.structs import replace
 
+from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError, cluster_names, require_running_cluster
 from shoal.docker import api
 from shoal.docker.api.client import EngineClient
@@ -20,6 +21,18 @@ from tests.shoal.engines.sweep.sweeps import rows, run
 
 SWEEP = "play eval.yaml --vary every=250ms --keep results"
 LATE = "packets came 40 ms late"
+VARIED_LINK = """
+vary: {round_trip: [20ms, 200ms]}
+sites: {near: 1, far: 1}
+links: [{round_trip: "${round_trip}"}]
+networks: {app: {driver: overlay}}
+containers:
+  web: {on: node-2, network: app, image: nginx, restart: always}
+  probe: {on: node-1, network: app}
+traffic: [{from: probe, to: web, kind: ping, every: 100ms}]
+timeline: [{at: 0s, do: restart, node: node-2}]
+lasts: 6s
+"""
 
 
 @pytest.fixture
@@ -110,6 +123,20 @@ def test_real_runs_on_one_cluster_each_measure_their_own_point():
     assert (slow["errors"], fast["errors"], fast["timing"]) == ("0", "0", "real")
     assert Path("results/runs/delay=0ms,every=250ms/repeat-1/logs/web.log").exists()
     assert not cluster_names()
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.usefixtures("without_plots")
+def test_one_cluster_serves_two_round_trips_also_on_a_host_that_restarts(monkeypatch):
+    started, start = [], lifecycle.start
+    monkeypatch.setattr(lifecycle, "start", lambda *arguments: started.append(start(*arguments)))
+    Path("eval.yaml").write_text(VARIED_LINK)
+    run("play eval.yaml --keep results")
+    near, far = (float(row["p50_s"]) for row in rows())
+    assert near >= 0.02
+    assert far >= 0.2
+    assert len(started) == 1
 
 
 @pytest.mark.slow
