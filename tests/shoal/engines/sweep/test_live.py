@@ -131,6 +131,7 @@ def test_real_runs_on_one_cluster_each_measure_their_own_point():
 def test_one_cluster_serves_two_round_trips_also_on_a_host_that_restarts(monkeypatch):
     started, start = [], lifecycle.start
     monkeypatch.setattr(lifecycle, "start", lambda *arguments: started.append(start(*arguments)))
+    monkeypatch.setattr("shoal.engines.sweep.live_player.ATTEMPTS", 1)  # lateness cannot break a lower bound
     Path("eval.yaml").write_text(VARIED_LINK)
     run("play eval.yaml --keep results")
     near, far = (float(row["p50_s"]) for row in rows())
