@@ -8,7 +8,8 @@ are not persisted: the watches and lease holders that need them end with the pro
 Each revision is one SQLite transaction, in WAL mode. The kernel has the data when the call returns, so it
 survives a crash of this process. Only a change of a durable key also waits for the disk. If the machine loses
 power, the changes after the last durable change may be missing, but the rest is consistent
-(sqlite.org/pragma.html#pragma_synchronous).
+(sqlite.org/pragma.html#pragma_synchronous). A temporary store never waits for the disk, so a power failure
+can damage it.
 """
 
 import os
@@ -57,13 +58,15 @@ CHECKPOINT_PAGES = 200
 class SqliteJournal:
     """Saves a key-value store's changes in a SQLite file, which only one process can have open at a time."""
 
-    def __init__(self, path: Path, is_durable: Callable[[str], bool] = lambda key: False) -> None:
+    def __init__(
+        self, path: Path, is_durable: Callable[[str], bool] = lambda key: False, *, is_temporary: bool = False
+    ) -> None:
         """Open the file, or create it, readable by its owner alone.
 
         Raises StoreError if the file cannot be used; the message says what to do.
         """
         self._path = path
-        self._is_durable = is_durable
+        self._is_durable, self._is_temporary = is_durable, is_temporary
         self._reserve = path.with_name(f"{path.name}-reserve")
         with translate_open_errors(path):
             ensure_private_file(path)
@@ -104,8 +107,7 @@ class SqliteJournal:
             raise StoreUnavailable(f"{self._path} cannot be written: {error}") from error
 
     def _write(self, batch: WatchEventBatch) -> None:
-        syncs = any(self._is_durable(event.key) for event in batch.events)
-        self._database.execute("PRAGMA synchronous = FULL" if syncs else "PRAGMA synchronous = NORMAL")
+        self._choose_syncing(is_durable=any(self._is_durable(event.key) for event in batch.events))
         with self._database:  # it commits at the end, or rolls back
             self._database.execute("BEGIN IMMEDIATE")
             for event in batch.events:
@@ -114,6 +116,14 @@ class SqliteJournal:
                 else:
                     self._database.execute("REPLACE INTO item VALUES (?, ?, ?, ?, ?)", astuple(event.item))
             self._database.execute("UPDATE state SET revision = ?", (batch.revision,))
+
+    def _choose_syncing(self, *, is_durable: bool) -> None:
+        if self._is_temporary:  # with NORMAL, each checkpoint stalls the event loop until the disk is done
+            self._database.execute("PRAGMA synchronous = OFF")
+        elif is_durable:
+            self._database.execute("PRAGMA synchronous = FULL")
+        else:
+            self._database.execute("PRAGMA synchronous = NORMAL")
 
     def _reserve_spare_disk_space(self) -> None:
         """Reserve disk space in a spare file, which can be deleted to make room when the disk fills up.
@@ -143,7 +153,7 @@ class SqliteJournal:
         if not empty:
             STORE.require_readable_version(version, self._path)
         self._database.execute("PRAGMA journal_mode = WAL")
-        self._database.execute("PRAGMA synchronous = NORMAL")
+        self._choose_syncing(is_durable=False)
         self._database.execute(f"PRAGMA wal_autocheckpoint = {CHECKPOINT_PAGES}")
         if empty:
             self._database.executescript(SCHEMA)
@@ -189,14 +199,20 @@ class SqliteStore(WatchableStore):
     """
 
     def __init__(
-        self, path: Path, now: Callable[[], float], is_durable: Callable[[str], bool] = lambda key: False
+        self,
+        path: Path,
+        now: Callable[[], float],
+        is_durable: Callable[[str], bool] = lambda key: False,
+        *,
+        is_temporary: bool = False,
     ) -> None:
         """Open the store in the SQLite file ``path``, creating the file with mode 0600 if it is missing.
 
         ``is_durable`` tells for a key whether its changes must survive a power failure of the machine.
+        ``is_temporary`` says that nobody will open the file after one.
         Raises StoreError if the file is unusable, for example because it is damaged.
         """
-        self._journal = SqliteJournal(path, is_durable)
+        self._journal = SqliteJournal(path, is_durable, is_temporary=is_temporary)
         mvcc = VersionedKeyValueState(self._journal.write, *self._journal.read())
         super().__init__(mvcc, now, f"the store in {path}")
 

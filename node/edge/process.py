@@ -178,7 +178,7 @@ async def _start_node_components(
     Returns the swarm's store, or None if none is configured.
     """
     own = SqliteStore(
-        config.directory / "state.db", clock.now, lambda key: supervision.is_durable and keys.is_durable(key)
+        config.directory / "state.db", clock.now, keys.is_durable, is_temporary=not supervision.is_durable
     )
     parts.push_async_callback(own.close)
     credentials = load_node_credentials(config, clock.wall())
