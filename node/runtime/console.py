@@ -215,13 +215,19 @@ class Console:
 
     def log_lines_from(self, number: int) -> list[Output]:
         """Return the retained log lines from line ``number`` on; the first line ever logged is number 0."""
-        return list(islice(self._log, max(0, number - self.forgotten), None))
+        count = max(0, self.forgotten + len(self._log) - number)
+        return list(islice(reversed(self._log), count))[::-1]  # from the end, since the log may be long
 
     def preload_saved_log(self, number: int, lines: Iterable[Output]) -> None:
         """Fill the container's log with previously saved lines, the first of which is line ``number``."""
         self.forgotten = number
         self._log.extend(lines)
         self._log_bytes = sum(len(line.data) for line in self._log)
+
+    @property
+    def has_readers(self) -> bool:
+        """Whether a client gets new output as it is written."""
+        return bool(self._readers)
 
     @property
     def has_slow_readers(self) -> bool:

@@ -8,7 +8,8 @@ from functools import partial
 import pytest
 
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.oci.streams import copy_output, drain_pipe, write_input
+from shoal.node.edge.oci import streams
+from shoal.node.edge.oci.streams import FLOOD_CHUNKS, copy_output, drain_pipe, write_input
 from shoal.node.model.output import STDOUT, DockerAttachOptions
 from shoal.node.runtime.console import BACKLOG_BYTES_MAX, LINE_BYTES_MAX, Console
 
@@ -69,6 +70,26 @@ def test_output_that_waits_in_a_pipe_is_not_lost():
         assert not console.pipes
 
     asyncio.run(copy())
+
+
+@pytest.mark.parametrize("is_followed", [False, True])
+async def test_a_flood_is_read_in_portions_unless_a_client_follows_it(is_followed, monkeypatch):
+    monkeypatch.setattr(streams, "FLOOD_S", 3600)
+    console, chunks = Console(SystemClock()), []
+    console.taps.append(lambda stream, data: chunks.append(data))
+    if is_followed:
+        console.attach_reader(DockerAttachOptions(stream=True, stdout=True))
+    ours, theirs = os.pipe2(os.O_NONBLOCK)
+    copying = asyncio.create_task(copy_output(ours, STDOUT, console))
+    lines = [b"%d\n" % number for number in range(10 * FLOOD_CHUNKS)]
+    for line in lines:
+        os.write(theirs, line)
+        for _ in range(3):
+            await asyncio.sleep(0)
+    os.close(theirs)
+    await copying
+    assert logged(console) == lines
+    assert (chunks == lines) == is_followed
 
 
 async def test_a_slow_reader_holds_up_the_program_and_loses_nothing():
