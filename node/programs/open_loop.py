@@ -74,12 +74,14 @@ class OpenLoop[Failure]:
             await self._one_has_ended.wait()
 
     async def _start_requests(self, numbers: Iterable[int], tasks: TaskScope) -> None:
-        schedule, burst = self._schedule, 0
+        schedule, burst, now = self._schedule, 0, -math.inf
         for number in numbers:
             self._next_due = due = schedule.due(number)
             if due >= self._until:
                 return
-            if due > self._clock.now() or burst >= BURST_MAX:
+            if due > now:  # or else it is overdue, and the clock need not be read
+                now = self._clock.now()
+            if due > now or burst >= BURST_MAX:
                 await self._clock.sleep_until(due)
                 burst = 0
             # Waiting requests need no queue: the open ones are older, and so reach their timeouts first.

@@ -40,6 +40,8 @@ LEAD_S = 0.005
 """The first request is due this long after a real host is ready, so that the schedule reaches it in time."""
 TICK_S = 0.0004
 """Above 2,500 requests a second, a wake-up for each would cost more than the request itself."""
+LONG_TICK_S, LONG_TICK_RATE = 0.001, 5000
+"""Above this rate, larger groups leave the host time to spare. The tick is half of what distorts a median."""
 RETRY_S = 0.05
 """How often Shoal looks whether the client's container runs again."""
 IDLE_S = 3600.0
@@ -213,7 +215,7 @@ class RequestSender:
             requests=tuple(timed_request(spec, server) for server in range(len(spec.targets))),
             first=self._first_open,
             keeps_connections=spec.keeps_connections,
-            tick_s=0.0 if self._testbed.has_virtual_time else TICK_S,
+            tick_s=self._tick_s(),
         )
         lines = msgspec.json.encode(series) + b"\n"
 
@@ -223,6 +225,11 @@ class RequestSender:
 
         streams.send(lines + end_line(self._until) if self._until < math.inf else lines)
         self._pass_on_end = lambda at: None if limit.when() else streams.send(end_line(at))
+
+    def _tick_s(self) -> float:
+        if self._testbed.has_virtual_time:
+            return 0.0
+        return LONG_TICK_S if self._schedule.every_s < 1 / LONG_TICK_RATE else TICK_S
 
     async def _read_results(self, streams: ExecStreams) -> None:
         """Report the host's results until it hangs up, or cannot send these requests."""
