@@ -3,6 +3,7 @@
 from array import array
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import overload
 lazy from compression import zstd
 
@@ -50,6 +51,11 @@ class LineStore:
             self._unpacked[block] = zstd.decompress(self._blocks[block]).decode().split("\n")
         return self._unpacked[block][place]
 
+    def has_word(self, word: str) -> bool:
+        """Return whether any line contains a word."""
+        texts = (zstd.decompress(block).decode() for block in self._blocks)
+        return any(word in text for text in chain(self._latest, texts))
+
     def copy(self) -> LineStore:
         """Return a store with the same lines, to which others can be added."""
         other = LineStore()
@@ -94,3 +100,10 @@ class _StoredLines(Sequence[Line]):
         store = self.store
         at = round(store.at[index] - self.start, 6)
         return Line(at=at, who=self.names[store.writer[index]], what=store.text(index))
+
+
+def lines_with_word(lines: Sequence[Line], word: str) -> list[Line]:
+    """Return the lines that contain a word. If none does, that shows without making a Line of each."""
+    if isinstance(lines, _StoredLines) and not lines.store.has_word(word):
+        return []
+    return [line for line in lines if word in line.what]

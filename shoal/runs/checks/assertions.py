@@ -16,6 +16,7 @@ from shoal.runs.checks.observations import RunObservations
 from shoal.scenario.results.assertions import Assertion, AssertionTally
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.system.decoding import prepared
+from shoal.testbed.line_store import lines_with_word
 from shoal.testbed.transcript import ContainerOutput
 
 FINDINGS_MAX = 100
@@ -130,7 +131,7 @@ def assertions_in_output(output: ContainerOutput) -> tuple[Assertion, ...]:
 
 
 def _antithesis_output_lines(output: ContainerOutput) -> list[Line]:
-    return [line for line in output.lines if "antithesis" in line.what]
+    return lines_with_word(output.lines, "antithesis")
 
 
 def _parse_assertion_records(lines: list[Line]) -> Iterator[_PrintedAssertion]:

@@ -22,3 +22,5 @@ def test_lines_come_back_whole_and_in_the_order_of_their_times(monkeypatch, bloc
     assert [(one.at, one.who, one.what) for one in lines] == [(at - 1, names[n], s) for at, _, n, s in wanted]
     assert [*late_s] == [row[1] for row in wanted]
     assert [*lines[-2:]] == [lines[-2], lines[-1]] == [*lines][-2:]
+    for word in ("ä", "absent", *map(str, range(200))):
+        assert line_store.lines_with_word(lines, word) == [line for line in lines if word in line.what]
