@@ -70,7 +70,7 @@ PARTS = (
     # Students install the labs without their solutions.
     Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
     # The manual and the files to which it links keep their layout (shoal/system/machine/installation.py).
-    Part("docs", "shoal/docs", ("**/*.md", "**/*.png", "*.json"), is_linked=False),
+    Part("docs", "shoal/docs", ("**/*.md", "**/*.png", "**/*.svg", "*.json"), is_linked=False),
     *(Part(name, f"shoal/{name}", is_linked=False) for name in PAGES),
     Part("examples", "shoal/examples", ("**/*",), is_linked=False),
     Part("deploy", "shoal/deploy", ("plugins/*.py", "grafana/*", "*.service"), is_linked=False),

@@ -32,7 +32,11 @@ docker run -d --network app alpine sh -c 'while :; do timeout 2 wget -qO /dev/nu
 SENTINEL = "shoal play examples/gallery/sentinel/master-cut-off.yaml --report run.html || test $? = 1"
 SHOP = "cd examples/buggy-shop; shoal try compose.yaml --report try.html -- pytest tests/ || test $? = 1"
 ETCD = "shoal play examples/sites/etcd.yaml --report run.html"
+SWEEP = "shoal sim examples/measure/etcd-election.yaml --repeat 5 --keep results"
 PICTURES = {
+    FOLDER / "sweep.svg": Script(
+        (SWEEP, f"cp results/plots/recovery_s.svg {shlex.quote(str(FOLDER))}/sweep.svg")
+    ),
     FOLDER / "regions.png": Script((ETCD, f"{SCREENSHOT} regions")),
     FOLDER / "finding.png": Script((SHOP, f"{SCREENSHOT} finding")),
     FOLDER / "page.png": Script((CLUSTER, f"{SCREENSHOT} page")),
