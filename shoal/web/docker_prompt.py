@@ -42,7 +42,7 @@ def main(node: str, container: str) -> None:
         if operator := _shell_operator_in(line):
             print(
                 f'This is no shell: it has no pipes or redirections, so "{operator}" does not work. '
-                f'Use a terminal of your own, after: eval "$(shoal env {node})"',
+                f"Use a terminal of your own, whose docker commands go to {node}.",
                 flush=True,
             )
         elif words[:1] == ["docker"]:

@@ -21,11 +21,14 @@ ALLOWED = {
     ("shoal/cluster/capture/recording.py", "shoal capture"): "the program that wrote a file",
     ("shoal/scenario/schema/fault_steps.py", "shoal chaos"): "the examples in help texts",
     ("shoal/scenario/schema/call_fault_steps.py", "shoal chaos"): "the same",
+    ("shoal/scenario/schema/host_fault_steps.py", "shoal chaos"): "the same",
     **{
         ("shoal/cli/overview.py", f"shoal {word}"): "the same"
         for word in ("demo", "up", "env", "stop", "try", "lab")
     },
     ("shoal/course/checks/certain_failures.py", "shoal env"): "a line of a script that is parsed",
+    ("shoal/testbed/computing.py", "shoal play"): "a seed's verdict is the same on every machine",
+    ("shoal/web/server.py", "shoal web"): "a visitor without the token learns no path and no name",
     ("shoal/trial/report/formats.py", "shoal try"): "the name of a test suite",
 }
 

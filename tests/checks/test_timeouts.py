@@ -50,6 +50,7 @@ FIXED = {
         "shoal/course/script/in_guest.py END_OF_INPUT_S",
         "shoal/engines/search/pools/process_pool.py PROGRESS_S",
         "shoal/engines/simulator/shim/threads/scheduler.py TICK_S",
+        "shoal/engines/sweep/points.py VALIDATION_S",
         "shoal/web/server.py 0.1",
         "shoal/web/terminals.py KEY_S",
     ),

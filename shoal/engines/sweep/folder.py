@@ -19,6 +19,7 @@ from shoal.report.folder import SWEEP_FILE
 from shoal.report.tables import FILES, Label, Row, TableFolder
 from shoal.report.tables.rows import clean_text
 from shoal.scenario.files.grid import Point
+from shoal.system.decoding import prepared
 from shoal.system.versions.stored_formats import SWEEP, UnknownFormat
 from shoal.testbed.interface import Unsupported
 
@@ -119,7 +120,9 @@ def _is_unused(path: Path) -> bool:
 def _require_same_sweep(path: Path, request: SweepRequest, identity: SweepIdentity) -> None:
     mark = path / SWEEP_FILE
     try:
-        stored = msgspec.json.decode(SWEEP.check_json_version(mark.read_bytes(), mark), type=SweepIdentity)
+        stored = msgspec.json.decode(
+            SWEEP.check_json_version(mark.read_bytes(), mark), type=prepared(SweepIdentity)
+        )
     except FileNotFoundError:
         raise Unsupported(f"{path} is not empty, and has no sweep to resume: {_ELSEWHERE}") from None
     except UnknownFormat as error:
