@@ -71,7 +71,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal play compose.yaml                             search a database cluster
     shoal play mine.yaml --seeds 20                     until a seed fails
     shoal play mine.yaml --keep run-1                   keep the logs and a report
-    shoal play eval.yaml --repeat 5 --keep results      measure each point of `vary`
+    shoal play eval.yaml --repeat 5 --keep results      sweep over `vary`
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
 
     FILE is a scenario, or a Compose project. For a project, Shoal finds the stores that run in it, saves a

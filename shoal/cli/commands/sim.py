@@ -123,11 +123,11 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal sim examples/partition.yaml --seeds 1000 --shrink
     shoal sim examples/partition.yaml --seeds 3,7,20-25
     shoal sim mine.yaml --budget 10m --keep-going      list all failures
-    shoal sim eval.yaml --repeat 5 --keep results      measure each point of `vary`
+    shoal sim eval.yaml --repeat 5 --keep results      sweep over `vary`
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
     shoal sim compose.yaml                       search a database cluster
-    shoal sim mine.yaml --seed 412 --random-latencies --debug   stop at a search's failure
+    shoal sim mine.yaml --seed 412 --random-latencies --debug   stop at a failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
 
     FILE is a scenario, or a Compose project. For a project, Shoal finds the stores that run in it, saves a

@@ -160,7 +160,7 @@ def test_the_same_seed_judges_the_same() -> None:
         lambda: Delay(-0.1),
         lambda: Delay(61.0),
         lambda: Delay(0.1, 0.2),
-        lambda: Reorder(0.5, 0.0),
+        lambda: Reorder(0.5, -1.0),
         lambda: Duplicate(2.0),
         lambda: Corrupt(-1.0),
         lambda: Bandwidth(1.0),

@@ -70,7 +70,7 @@ class UsersMachine:
     has_view: bool
     pause: PauseSwitch = field(default_factory=PauseSwitch)
 
-    async def run(self, command, folder, limit_s, variables):
+    async def run(self, command, folder, limit_s, variables, output):
         in_view.set(self.has_view)
         environment.set(dict(variables))
         try:
