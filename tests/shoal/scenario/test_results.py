@@ -71,7 +71,7 @@ RUN = GuestRun(id=str(ORIGINAL), fingerprint="", output="", inputs=dict(ORIGINAL
     [
         ({"is_fast": False}, "What has changed: the kernel's mode, which is the fast mode here"),
         ({"date": 2}, "What has changed: the guest's date"),
-        ({"output": "1" * 12}, "is it the same seed?"),
+        ({"output": "1" * 12}, "with the same choice of --random-latencies?"),
     ],
 )
 def test_a_run_is_a_replay_only_of_its_own_id(changes, ending):
