@@ -39,6 +39,8 @@ def test_the_time_without_a_leader_follows_the_election_timeout(tmp_path, guest_
     timeouts = [float(row["election_timeout_ms"]) / 1000 for row in rows]
     shares = [float(row["recovery_s"]) / timeout for row, timeout in zip(rows, timeouts, strict=True)]
     assert min(shares) > 0.9
+    longest = [float(row["recovery_s"]) for row in rows if row["election_timeout_ms"] == "1600"]
+    assert statistics.stdev(longest) > 0.02, "repetitions draw timeouts of their own"
     assert statistics.median(shares) == pytest.approx(4 / 3, abs=0.3)
     assert statistics.correlation(timeouts, [float(row["recovery_s"]) for row in rows]) > 0.7
 
@@ -62,6 +64,8 @@ def test_clients_of_their_own_follow_the_primary_of_redis():
     writes = [call for call in result.operations if (call.kind, call.outcome) == ("write", "ok")]
     assert (writes[0].target, writes[-1].target) == ("r1", "r2")
     assert samples_of_workload(result)[0].ok, "the first client begins at the replica"
+    first_attempts = [call for call in result.operations if call.phase == "run"][:16]
+    assert {call.target for call in first_attempts} == {"r1"}, "all have found the primary before the load"
     assert {call.target for call in result.operations if call.phase == "final"} == {"r1", "r2"}
 
 

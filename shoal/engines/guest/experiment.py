@@ -174,7 +174,9 @@ class Experiment:
         """
         if seed >> 64:
             raise Unsupported(f"the guest kernel takes seeds below 2**64, not {seed}")
-        boot = replace(self._boot, seed=boot_seed_for(seed))
+        # Programs seed their own generators as they start, so repetitions that shared a start would be alike.
+        is_repetition = scenario.random_latencies is False
+        boot = replace(self._boot, seed=seed if is_repetition else boot_seed_for(seed))
         return SnapshotKey(self._prepared, boot, self._prepared.build_deploy_request(scenario))
 
     def play(

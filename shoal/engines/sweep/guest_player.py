@@ -1,6 +1,7 @@
 """Plays the runs of a sweep in the guest kernel, with a guest on each processor.
 
-Points that differ only in their faults and their load share the packed files and the snapshots.
+Points that differ only in their faults and their load share the packed files, and within a repetition
+the snapshots.
 """
 
 import json

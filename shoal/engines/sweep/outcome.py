@@ -89,7 +89,7 @@ class SweepOutcome:
             )
             yield f"{counted(marked, 'run')} gave no sound figures. Remove the cause above, and {again}."
             if self.world == "live":
-                yield "If Shoal was late, free some cores, or use fewer hosts or less traffic."
+                yield "If Shoal was late, free some cores, use less traffic, or play it on virtual time."
         elif self.why_stopped and self.is_kept:
             yield "Give the same command again to resume it."
         if not self.is_kept:

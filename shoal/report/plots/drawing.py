@@ -174,7 +174,10 @@ def _lay_out_y(axes: Axes, plot: Plot, has_log_x: bool) -> float:
     axes.set_ylabel(label)
     ratio = max(means) / min(means) if min(means) > 0 else 0.0
     is_rate_over_time = not plot.ticks and not figure.is_time
-    if ratio >= (POWER_LAW_FROM if has_log_x else Y_LOG_FROM) and not is_rate_over_time:
+    would_bend_a_line = bool(plot.ticks) and plot.is_numeric and not has_log_x
+    if ratio >= (POWER_LAW_FROM if has_log_x else Y_LOG_FROM) and not (
+        is_rate_over_time or would_bend_a_line
+    ):
         axes.set_yscale("log")
         axes.set_ylim(scale * max(min(ends), min(means) / 3) / 1.3, scale * max(ends) * 1.3)
         axes.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5) if ratio < 300 else (1,)))

@@ -64,7 +64,7 @@ class _Totals:
 def effect_of_fault(fault: Fault, subject: SystemUnderTest) -> FaultEffect:
     """Return what a fault has affected, by the counters that have been read so far."""
     if fault.step.is_baseline:
-        return replace(_build_effect(fault, "call", 0, ""), notes=("its amount is 0",))
+        return replace(_build_effect(fault, "call", 0, ""), is_baseline=True, notes=("its amount is 0",))
     if isinstance(fault.step, FaultStep) and fault.planes:
         effect = _effect_from_node_counters(fault, fault.step, subject)
         if isinstance(fault.step, CallFaultStep):

@@ -85,9 +85,14 @@ class ReadyClient:
         """Ask the server at every operation, and connect again at once. A schedule limits the attempts."""
         self._follower_s = self._connection.reconnect_s = 0.0
 
-    async def connect(self) -> None:
-        """Try to connect, so that the time of the first operation does not include that."""
-        await self._connection.connect(CONNECT_S)
+    async def connect(self, *, needs_primary: bool) -> bool:
+        """Connect ahead of the first operation, and return whether the server would take that."""
+        connected = await self._connection.connect(CONNECT_S)
+        if connected.outcome is Outcome.OK and needs_primary:
+            connected = await self._connection.call(lambda session: session.require_primary(), CONNECT_S)
+        if isinstance(connected.error, NotPrimary) and self._is_behind_proxy:
+            self._connection.disconnect()
+        return connected.outcome is Outcome.OK
 
     async def perform(
         self,

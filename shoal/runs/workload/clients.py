@@ -16,7 +16,6 @@ from shoal.docker.deployment.stores import WorkloadStore
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.node.tasks import TaskScope
 from shoal.runs.faults.record import FaultHistory
-from shoal.runs.ready_clients.client import ReadyClient
 from shoal.runs.ready_clients.http_store import key_name
 from shoal.runs.ready_clients.preparation import take_store
 from shoal.runs.workload.checkups import CheckupReader
@@ -29,6 +28,7 @@ from shoal.runs.workload.recording import WorkloadRecording
 from shoal.runs.workload.resumption import wait_for_writes_to_resume
 from shoal.runs.workload.schedule import Schedule
 from shoal.runs.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled, is_container_down
+from shoal.runs.workload.warm_up import WarmUp
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload_models.base import Request
@@ -81,6 +81,7 @@ class WorkloadRunner:
         self._operations = OperationRunner(
             self._recording, testbed.now, self._pause_between_statements if spec.pause else None
         )
+        self._warm_up = WarmUp(max(1, spec.client_count))
         self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
         self._moving: MovingClients | None = None
@@ -300,8 +301,7 @@ class WorkloadRunner:
 
     async def _follow_schedule(self, seat: _Seat, schedule: Schedule) -> None:
         """Make the oldest operation that is due, whenever the client is free. Checkups would delay them."""
-        if isinstance(seat.client.program, ReadyClient):
-            await seat.client.program.connect()
+        await self._warm_up.prepare(seat.client, may_write=seat.may_write, may_move=seat.moving is None)
         while turn := await schedule.take():
             operation = None
             if not self._must_pause(seat) and (request := self._choose_request(seat)):

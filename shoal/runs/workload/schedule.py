@@ -12,6 +12,9 @@ from typing import NamedTuple
 
 from shoal.scenario.results.workload_result import UnsentOperation
 
+TIMER_S = 0.001
+"""An event loop's timers count milliseconds. An operation is due at the tick, or it would seem slower."""
+
 
 class Turn(NamedTuple):
     """An operation that is due, and that a client has yet to choose and send."""
@@ -46,7 +49,9 @@ class Schedule:
         for number in itertools.count():
             if not await wait_until(due := began + number * self._every_s):
                 break
-            self._turns.put_nowait(Turn(due, max(0.0, self._now() - due)))
+            late_s = max(0.0, self._now() - due)
+            rounding_s = min(late_s, TIMER_S)
+            self._turns.put_nowait(Turn(due + rounding_s, late_s - rounding_s))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(self._timeout_s):
                 await self._turns.join()

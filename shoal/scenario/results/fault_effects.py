@@ -49,6 +49,8 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the final counts of some node are unknown."""
     is_over: bool = True
     """Whether its counts are final."""
+    is_baseline: bool = False
+    """Whether its amount is 0, so that it has changed nothing."""
     is_drawn: bool = False
     """Whether `chaos` generated it."""
     met_working_system: bool | None = None

@@ -111,6 +111,8 @@ def _recovery_from(requests: Requests, fault: FaultEffect, next_start: float, us
     met = requests.in_flight(fault.at, next_start)
     if not len(met):
         return Recovery("no requests")
+    if fault.is_baseline:
+        return Recovery("no outage", 0.0)
     # A request that was still on time when the next fault came belongs to that fault.
     own = met[(requests.ended[met] < next_start) | (requests.at[met] + usual.limit_s < next_start)]
     served_at = _end_of_failures(requests, own, fault, usual.error_rate)

@@ -32,8 +32,8 @@ def is_role(name: str) -> bool:
 
 def listed_candidates(role: str, watches: Collection[str]) -> list[str]:
     """Return the names in a role such as `busiest=a,b,c`; none for the role of a watch."""
-    watch, _, value = role.partition("=")
-    return value.split(",") if watch in (BUSIEST, PRIMARY) and watch not in watches else []
+    watch, is_split, value = role.partition("=")
+    return value.split(",") if is_split and watch in (BUSIEST, PRIMARY) and watch not in watches else []
 
 
 def _flatten_names(value: object) -> Iterator[str]:

@@ -138,6 +138,7 @@ def test_a_fault_with_the_amount_0_changes_nothing_and_keeps_its_times(written, 
     result = shoal.play(written(f"{PAIR}timeline: [{{at: 1s, {fault}, for: 9s}}, {{at: 2s, do: heal}}]"))
     assert result.verdict.word == "passed"
     assert [(fault.at, round(fault.ended)) for fault in result.faults] == [(1, 2)]
+    assert result.traffic[0].faults[0].recovery_s == 0
     assert result.traffic[0].total.p99_s == calm.traffic[0].total.p99_s
 
 
@@ -165,6 +166,14 @@ timeline:
     assert scenario.traffic[0].to == ("db-1:80/x", "db-2:80/x", "db-3:80/x")
     assert tuple(step.container for step in scenario.timeline[:3]) == members
     assert scenario.timeline[3].containers == scenario.may_crash == members
+
+
+def test_a_container_can_have_the_name_of_a_role():
+    containers = "{primary: {on: node-1}, copy: {replicas: 2}}"
+    scenario = parse(
+        f"title: t\ncontainers: {containers}\ntimeline: [{{at: 1s, do: kill, container: primary}}]"
+    )
+    assert scenario.timeline[0].container == "primary"
 
 
 @pytest.mark.parametrize(

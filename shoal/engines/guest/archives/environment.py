@@ -89,7 +89,9 @@ class VirtualEnvironment:
         paths = [*self._paths_to_pack()]
 
         def copy_environment(root: Path) -> None:
-            progress.log(f"Packing {self.root_folder} for the image python in the guest, once.")
+            progress.log(
+                f"Packing {self.root_folder} for the image python in the guest, once. That can take minutes."
+            )
             (top := root / PLACE.lstrip("/")).mkdir(parents=True)
             for path in paths:
                 _copy_with_guest_paths(path, top / path.relative_to(self.root_folder), places)

@@ -68,7 +68,7 @@ def pack_system_archives(progress: Progress) -> dict[str, CachedArchive]:
     code_key = cache_key(key, code_digest.code_digest(), metadata.version("shoal"))
 
     def stage_python_and_tools(root: Path) -> None:
-        progress.log("Packing Python and Shoal's packages for the guest, once.")
+        progress.log("Packing Python and Shoal's packages for the guest, once. That takes about a minute.")
         _copy_python_and_tools(root, tools, packages)
 
     return {
