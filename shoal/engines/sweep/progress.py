@@ -15,7 +15,8 @@ class SweepProgress:
 
     def __init__(self, progress: Progress, earlier: int, pending: int, clock: Callable[[], float]) -> None:
         self._progress, self._earlier, self._pending, self._clock = progress, earlier, pending, clock
-        self._began, self._played = clock(), 0
+        self._ends = [clock()]
+        """When the sweep began, and when each of its runs ended."""
 
     def announce(self, about: str, in_real_time: Scenario | None) -> None:
         """Say what the sweep plays. If its runs take real time, one after the other, say how long."""
@@ -29,10 +30,13 @@ class SweepProgress:
 
     def show_run(self, run: PlannedRun, row: Row) -> None:
         """Show that a run has ended with this row of runs.csv."""
-        self._played += 1
-        text = f"[{self._earlier + self._played:,}/{self._earlier + self._pending:,}] {run}: {row['verdict']}"
-        if left := self._pending - self._played:
-            text += f", about {format_duration(left * (self._clock() - self._began) / self._played)} left"
+        self._ends.append(self._clock())
+        played = len(self._ends) - 1
+        text = f"[{self._earlier + played:,}/{self._earlier + self._pending:,}] {run}: {row['verdict']}"
+        if left := self._pending - played:
+            skipped = played // 3  # the first runs include the start of a cluster, or the packing of a guest
+            pace_s = (self._ends[-1] - self._ends[skipped]) / (played - skipped)
+            text += f", about {format_duration(left * pace_s)} left"
         if row["verdict"] == "passed":
             self._progress.status(text)
         else:
