@@ -13,7 +13,7 @@ containers:
     replicas: 3
     network: app
     image: python  # it has the etcd of your machine
-    command: [etcd, --name, "{name}", --data-dir, /tmp/etcd, --unsafe-no-fsync,
+    command: [etcd, --name, "{name}", --data-dir, /data, --unsafe-no-fsync,
       --heartbeat-interval, "20", "--election-timeout=${election_timeout_ms}",
       --initial-cluster, "{each:{name}=http://{name}:2380}",
       --listen-peer-urls, "http://0.0.0.0:2380", --initial-advertise-peer-urls, "http://{name}:2380",
