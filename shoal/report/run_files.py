@@ -74,7 +74,7 @@ def _unpack_entry(
 def _write(file: Path, content: Spool, start: int, end: int) -> Iterator[str]:
     """Write a part of a spool to a new file, with its secrets masked."""
     pieces: Iterable[bytes] = mask_stream(content.pieces(start, end))
-    if is_archive(content.read(start, min(end, start + 16))):
+    if is_archive(content.read(start, min(end, start + tarfile.BLOCKSIZE))):
         try:
             if end - start > UNPACKED_BYTES_MAX:
                 raise CannotMask(f"it is an archive of more than {UNPACKED_BYTES_MAX >> 20} MiB")

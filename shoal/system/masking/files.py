@@ -4,6 +4,7 @@ import bz2
 import gzip
 import io
 import lzma
+import tarfile
 import zipfile
 import zlib
 from collections.abc import Iterable, Iterator
@@ -17,6 +18,7 @@ UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
 OVERLAP_BYTES = 1 << 13
 """How far a secret can reach across the place at which a stream is cut."""
 _ZIP, _GZIP, _7ZIP = b"PK\3\4", b"\x1f\x8b\x08", b"7z\xbc\xaf\x27\x1c"
+_TAR, _TAR_OFFSET = b"ustar", 257
 _COMPRESSORS = {
     **{b"BZh%d1AY" % level: bz2 for level in range(1, 10)},
     b"\xfd7zXZ\0": lzma,
@@ -25,6 +27,7 @@ _COMPRESSORS = {
 """The modules for the formats that hold one stream without a name, by how their files begin."""
 _DAMAGE = (
     zipfile.BadZipFile,
+    tarfile.TarError,
     zlib.error,
     lzma.LZMAError,
     zstd.ZstdError,
@@ -40,8 +43,12 @@ class CannotMask(Exception):
 
 
 def is_archive(start: bytes) -> bool:
-    """Return whether a file that begins with these bytes is compressed, so that it needs ``mask_file``."""
-    return start.startswith((_ZIP, _GZIP, _7ZIP, *_COMPRESSORS))
+    """Return whether a file that begins with these bytes is an archive, so that it needs ``mask_file``."""
+    return start.startswith((_ZIP, _GZIP, _7ZIP, *_COMPRESSORS)) or _is_tar(start)
+
+
+def _is_tar(start: bytes) -> bool:
+    return start.startswith(_TAR, _TAR_OFFSET) and b"\0" in start[:_TAR_OFFSET]
 
 
 def mask_stream(pieces: Iterable[bytes]) -> Iterator[bytes]:
@@ -88,7 +95,9 @@ class _Masker:
             raise CannotMask(f"it has more than {DEPTH_MAX} archives inside each other")
         if content.startswith(_ZIP):
             return self._mask_zip(content, depth)
-        if content.startswith(_GZIP):
+        if _is_tar(content):
+            content = self._mask_tar(content, depth)
+        elif content.startswith(_GZIP):
             with gzip.GzipFile(fileobj=io.BytesIO(content)) as file:
                 plain = self._counted(file.read(self._bytes_left + 1))
                 name = content[: content.find(b"\0", 10)]  # the header can have the original's name
@@ -116,6 +125,24 @@ class _Masker:
                 is_clean &= (masked, name) == (plain, entry.filename)
                 entry.filename = name
                 target.writestr(entry, masked)
+        return content if is_clean else packed.getvalue()
+
+    def _mask_tar(self, content: bytes, depth: int) -> bytes:
+        """Mask the members that are archives. All other bytes of a tar can be searched as they are."""
+        packed, is_clean = io.BytesIO(), True
+        with (
+            tarfile.open(fileobj=io.BytesIO(content)) as source,
+            tarfile.open(fileobj=packed, mode="w") as target,
+        ):
+            for member in source:
+                file = source.extractfile(member) if member.isfile() else None
+                if member.issparse():
+                    raise CannotMask("it is a tar with a sparse file")
+                plain = file.read() if file else b""
+                masked = self.mask(plain, depth + 1) if is_archive(plain) else plain
+                is_clean &= masked == plain
+                member.size = len(masked)
+                target.addfile(member, io.BytesIO(masked))
         return content if is_clean else packed.getvalue()
 
     def _counted(self, unpacked: bytes) -> bytes:
