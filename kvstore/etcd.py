@@ -26,6 +26,7 @@ from .etcd_messages import (
 )
 from .etcd_watch import QUIET_S, EtcdWatch
 from .store import CommitResult, KeyValue, PrefixSnapshot, Put, Transaction, WatchEventBatch
+from .watch_pacing import WatchPacer
 
 CALL_TIMEOUT_S = 2.0
 
@@ -43,6 +44,7 @@ class EtcdStore:
         call_timeout_s: float = CALL_TIMEOUT_S,
         credentials: Callable[[], Any] = lambda: None,
         idle_pause_s: float = 0.0,
+        watch_rest_s: Callable[[], float] = lambda: 0.0,
     ) -> None:
         """Configure the client without connecting yet. Raises ValueError for invalid endpoints.
 
@@ -50,6 +52,7 @@ class EtcdStore:
         ``credentials()`` returns gRPC credentials, or None without TLS. When it returns a different object,
         the certificates have changed, and the client opens a new connection.
         ``idle_pause_s`` is the least time between checks that a silent etcd still answers.
+        With ``watch_rest_s()``, a busy watch rests so long, and then joins revisions (watch_pacing.py).
         """
         self._target = grpc_target(endpoints)
         self._name = f"etcd at {', '.join(endpoints)}"
@@ -60,6 +63,7 @@ class EtcdStore:
         self._former_connection: EtcdConnection | None = None
         """The connection before the last change of certificates: watches may still use it."""
         self._closed = False
+        self._pacer = WatchPacer(watch_rest_s)
         self._watches: dict[EtcdWatch, None] = {}
         self._space = etcd_space.EtcdSpaceReclaimer(tuple(endpoints), self._connect_for_maintenance)
 
@@ -69,7 +73,9 @@ class EtcdStore:
         return decode_key_value(answer.kvs[0]) if answer.kvs else None
 
     async def list(self, prefix: str) -> PrefixSnapshot:
-        return await list_prefix(self._current_connection(), prefix)
+        listed = await list_prefix(self._current_connection(), prefix)
+        self._pacer.await_revision(listed.revision)
+        return listed
 
     async def commit(self, transaction: Transaction) -> CommitResult:
         """Apply the transaction. If etcd has reached its quota, make room and try once more."""
@@ -115,12 +121,13 @@ class EtcdStore:
             if refused.code is grpc.StatusCode.NOT_FOUND and leases:
                 raise LeaseExpired(leases[0]) from refused
             raise
+        self._pacer.await_revision(answer.header.revision)
         current = {} if answer.succeeded else decode_compared_keys(transaction, answer)
         return CommitResult(answer.succeeded, answer.header.revision, current)
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
-        watch = EtcdWatch(self._current_connection().watch, prefix, revision, self._quiet_s)
+        watch = EtcdWatch(self._current_connection().watch, prefix, revision, self._quiet_s, self._pacer)
         self._watches[watch] = None
         try:
             await watch.open(self._newest_revision)

@@ -19,6 +19,7 @@ from .errors import HistoryCompacted, StoreError, StoreRevisionWentBack, StoreUn
 from .etcd_connection import BROKEN_STREAM_ERRORS, error_text
 from .etcd_messages import decode_event, prefix_range
 from .store import WatchEventBatch
+from .watch_pacing import WatchPacer, merge_batches
 
 CREATE_TIMEOUT_S = 2.0
 """How long etcd may take to open a watch."""
@@ -39,13 +40,23 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
     Call open() before iterating, and close() at the end.
     """
 
-    def __init__(self, stub: rpc.WatchStub, prefix: str, revision: int, quiet_s: float = QUIET_S) -> None:
+    def __init__(
+        self,
+        stub: rpc.WatchStub,
+        prefix: str,
+        revision: int,
+        quiet_s: float = QUIET_S,
+        pacer: WatchPacer | None = None,
+    ) -> None:
         """Prepare to watch ``prefix`` from ``revision`` on. Raises ValueError if the revision is below 1."""
         if revision < 1:
             raise ValueError(f"there is no revision {revision}")
         self._stub, self._quiet_s = stub, quiet_s
         self._range = prefix_range(prefix)
         self._revision = revision
+        """The first revision that has not been queued yet."""
+        self._pacer = pacer or WatchPacer(lambda: 0.0)
+        self._is_resting = False
         self._batches: deque[WatchEventBatch] = deque()
         self._unfinished: list[rpc.Event] = []
         self._reading: asyncio.Task[rpc.WatchResponse] | None = None
@@ -83,6 +94,8 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         while not self._batches:
             if self._ended is not None:
                 raise self._ended
+            if self._is_resting or (not self._unfinished and self._pacer.should_rest(self._revision - 1)):
+                await self._rest()
             self._queue_batches(await self._next_response())
         return self._batches.popleft()
 
@@ -104,6 +117,19 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         if created is grpc.aio.EOF or created.canceled:
             raise _error_for_ended_watch(created)
         return int(created.header.revision)
+
+    async def _rest(self) -> None:
+        """Close the stream for a while, and open it again where it has ended (watch_pacing.py)."""
+        self._is_resting = True
+        await self.close()
+        await self._pacer.rest()
+        if self._ended is not None:
+            raise self._ended
+        last = self._revision - 1  # open() explains why the stream begins one revision early
+        if await self._create_stream(last) < last:
+            self._ended = StoreUnavailable("etcd has gone back to an earlier revision")
+            raise self._ended
+        self._is_resting = False
 
     async def _next_response(self) -> rpc.WatchResponse:
         """Return the next message of etcd's watch stream.
@@ -153,10 +179,15 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         revisions = [list(events) for _, events in groupby(self._unfinished, key=event_revision)]
         # etcd may fragment between any two events: the last revision may continue in the next response.
         self._unfinished = revisions.pop() if response.fragment and revisions else []
+        batches = []
         for events in revisions:
             if event_revision(events[0]) >= self._revision:
                 changes = sorted(map(decode_event, events), key=lambda change: change.key)
-                self._batches.append(WatchEventBatch(event_revision(events[0]), tuple(changes)))
+                batches.append(WatchEventBatch(event_revision(events[0]), tuple(changes)))
+        self._pacer.count_revisions(len(batches))
+        if batches:
+            self._revision = batches[-1].revision + 1
+            self._batches.extend([merge_batches(batches)] if self._pacer.is_flooded else batches)
 
 
 def event_revision(message: rpc.Event) -> int:

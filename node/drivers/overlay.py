@@ -10,6 +10,7 @@ leaves room for the tunnel's headers. With the option `encrypted`, frames betwee
 """
 
 import contextlib
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from ipaddress import IPv4Interface, IPv4Network
@@ -39,8 +40,8 @@ class OverlaySubnetState:
     segment: Segment
     vtep: Vtep
     ports: dict[str, Port] = field(default_factory=dict)
-    written: dict[str, RemoteEndpointAddresses] = field(default_factory=dict)
-    """The peers that are in the segment's neighbor and forwarding tables, by endpoint id."""
+    address_users: Counter[str] = field(default_factory=Counter)
+    """For each address in the segment's neighbor and forwarding tables: how many peers have it."""
 
 
 @dataclass(eq=False, repr=False)
@@ -213,15 +214,16 @@ def _add_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddres
     subnetwork.segment.neighbors.set_mac(parse_cidr(peer.address)[0], mac)
     subnetwork.vtep.static[mac] = peer.underlay_address
     subnetwork.vtep.add_peer(peer.underlay_address)
-    subnetwork.written[peer.endpoint] = peer
+    subnetwork.address_users[peer.address] += 1
 
 
 def _remove_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddresses) -> None:
     """Remove a remote endpoint's ARP and forwarding entries, unless another endpoint reuses its address."""
-    del subnetwork.written[peer.endpoint]
     subnetwork.vtep.remove_peer(peer.underlay_address)
-    if any(other.address == peer.address for other in subnetwork.written.values()):
+    subnetwork.address_users[peer.address] -= 1
+    if subnetwork.address_users[peer.address]:
         return
+    del subnetwork.address_users[peer.address]
     mac = parse_mac(peer.mac)
     subnetwork.segment.neighbors.remove(parse_cidr(peer.address)[0], mac)
     if subnetwork.vtep.static.get(mac) == peer.underlay_address:

@@ -14,6 +14,7 @@ import math
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -30,6 +31,7 @@ from ..tasks import TaskScope, report_unexpected_exception
 
 FOLDER = "leases"
 """A folder in the node's directory, with a LeaseRevocationInfo file named PID-LEASE for each lease."""
+RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.01
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
 
@@ -63,6 +65,13 @@ def lease_ttl_margin_s() -> float:
     return timeouts.HANG_S * timeouts.timeout_scale_factor()
 
 
+def watch_rest_s(config: NodeConfig) -> float:
+    """Return how long a node's watch rests in a flood of changes, which grows with the cluster."""
+    if config.role == "manager" or len(config.neighbors) < RESTING_HOSTS_MIN:
+        return 0.0
+    return REST_S_PER_HOST * len(config.neighbors)
+
+
 def open_store(
     config: NodeConfig, endpoints: tuple[str, ...], credentials: Callable[[], Any], supervisor: int
 ) -> Store:
@@ -72,8 +81,14 @@ def open_store(
     one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
     because the machine is overloaded.
     """
-    store = EtcdStore(endpoints, credentials=credentials, idle_pause_s=config.idle_pause_s)
-    block = config.underlay_address.rpartition(".")[0]
+    store = EtcdStore(
+        endpoints,
+        credentials=credentials,
+        idle_pause_s=config.idle_pause_s,
+        watch_rest_s=partial(watch_rest_s, config),
+    )
+    first, _, third, _ = config.underlay_address.split(".")
+    block = f"{first}.0.{third}"  # the stores lie there also for the hosts in 127.1.K.0/24
     if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
         return StallTolerantLeaseStore(
             store,

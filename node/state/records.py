@@ -8,7 +8,6 @@ Each row below shows an example of a key and the value that it must hold:
 A value may come from another version, or from a person with etcdctl. It is validated here and nowhere else.
 """
 
-from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Interface, IPv6Network
 
 from ..model.address import parse_cidr, parse_ip, parse_ipv4, parse_mac
@@ -32,8 +31,9 @@ from ..model.service import (
 from ..model.swarm import SwarmRecord
 from ..model.times import parse_rfc3339
 from . import keys
-from .codec import REMEMBERED_MAX, UndecodableRecord, decode
+from .codec import UndecodableRecord, decode
 from .service_index import ServicePart
+from .shared_parts import with_shared_parts
 from .vni import VNI_LAST
 
 Record = (
@@ -74,27 +74,26 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.CONFIGS, ConfigRecord, ("id",)),
 )
 """(key prefix, record type, the record's fields that make up the rest of the key)."""
-_PREFIXES = tuple(prefix for prefix, _, _ in _KINDS)
+_KIND_BY_PREFIX = {prefix: (kind, fields) for prefix, kind, fields in _KINDS}
 
 PORT_MAX = 65_535
 PUBLIC_KEY_BYTES = 32
 
 
-@lru_cache(REMEMBERED_MAX)
 def decode_stored_value(key: str, value: bytes) -> Record | str:
     """Decode a stored value: a record, or plain text for keys that hold none. Raises UndecodableRecord."""
-    if key.startswith(_PREFIXES):
-        for prefix, kind, fields in _KINDS:
-            if key.startswith(prefix):
-                record = decode(value, kind)
-                try:
-                    _validate_record(record)
-                except (ValueError, OverflowError) as error:
-                    raise UndecodableRecord(f"not a {kind.__name__}: {error}") from None
-                expected_key = prefix + "/".join(str(getattr(record, field)) for field in fields)
-                if expected_key != key:
-                    raise UndecodableRecord(f"not its own record, but that of {expected_key}")
-                return record
+    prefix = key[: key.find("/", len(keys.ROOT)) + 1] or key
+    if prefix in _KIND_BY_PREFIX:
+        kind, fields = _KIND_BY_PREFIX[prefix]
+        record = decode(value, kind)
+        try:
+            _validate_record(record)
+        except (ValueError, OverflowError) as error:
+            raise UndecodableRecord(f"not a {kind.__name__}: {error}") from None
+        expected_key = prefix + "/".join([str(getattr(record, field)) for field in fields])
+        if expected_key != key:
+            raise UndecodableRecord(f"not its own record, but that of {expected_key}")
+        return with_shared_parts(record)
     try:
         return _validate_text(key, value.decode())
     except ValueError as error:

@@ -5,7 +5,7 @@ View.apply_update applies a snapshot or a batch of watch events, and returns the
 A node decides everything from its views. Only the store's watch changes them.
 """
 
-from collections.abc import Iterator, KeysView, Mapping
+from collections.abc import Callable, Iterator, KeysView, Mapping
 from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
@@ -29,6 +29,8 @@ from .codec import UndecodableRecord
 from .network_index import NetworkIndex
 from .records import Record, decode_stored_value
 from .service_index import ServiceIndex
+
+Decode = Callable[[str, bytes], Record | str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +155,9 @@ class View:
         """
         return int(self._texts.get(guard) or 0)
 
-    def apply_update(self, update: Snapshot | WatchEventBatch) -> Changes:
+    def apply_update(
+        self, update: Snapshot | WatchEventBatch, decode: Decode = decode_stored_value
+    ) -> Changes:
         """Apply watch events or a snapshot, and return the changes. Keys not in a snapshot are deleted."""
         changes: list[Change] = []
         if isinstance(update, Snapshot):
@@ -161,22 +165,22 @@ class View:
             for key in sorted(self.revisions.keys() - present):  # endpoints go before their networks
                 self._apply_delete(key, changes)
             for item in update.items:
-                self._apply_put(item, changes)
+                self._apply_put(item, decode, changes)
             self.revision = 0  # revisions restart if the store has lost its data
         else:
             for event in update.events:
                 if event.item is None:
                     self._apply_delete(event.key, changes)
                 else:
-                    self._apply_put(event.item, changes)
+                    self._apply_put(event.item, decode, changes)
         self.revision = max(self.revision, update.revision)
         return Changes(changes)
 
-    def _apply_put(self, item: KeyValue, changes: list[Change]) -> None:
+    def _apply_put(self, item: KeyValue, decode: Decode, changes: list[Change]) -> None:
         key, is_known = item.key, self.revisions.get(item.key) == item.modified
         self.revisions[key] = item.modified
         try:
-            content = decode_stored_value(key, item.value)
+            content = decode(key, item.value)
         except UndecodableRecord as error:
             self.undecodable[key] = escape_control_characters(str(error))
             if key.startswith(keys.ADDRESSES):

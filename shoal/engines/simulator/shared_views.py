@@ -7,9 +7,11 @@ behind keeps seeing its old revision.
 
 from collections import OrderedDict
 from dataclasses import dataclass
+from functools import lru_cache
 
 from shoal.kvstore.follow import Snapshot
 from shoal.kvstore.store import WatchEventBatch
+from shoal.node.state.records import decode_stored_value
 from shoal.node.state.view import Changes, View
 
 KEYS_MAX = 600_000
@@ -17,6 +19,10 @@ KEYS_MAX = 600_000
 cache keeps as many as fit: more in a small world than in a large one."""
 FOLDS_MIN = 8
 """The cache keeps at least this many results, whatever their size."""
+RECORDS_MAX = 65_536
+
+_decode = lru_cache(RECORDS_MAX)(decode_stored_value)
+"""Nodes that start at different times list the same values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +55,7 @@ class SharedViewCache:
         folded = self._folds.get(key)
         if folded is None or folded.update != update:
             after = view.independent_copy()
-            changes = after.apply_update(update)
+            changes = after.apply_update(update, _decode)
             folded = CachedViewUpdate(view, update, self._intern_view(after), changes)
             self._add_to_cache(key, folded)
         return folded.after, folded.changes
