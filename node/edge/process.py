@@ -28,7 +28,7 @@ from ..config import WAS_PAUSED, LanNeighborAddresses, NodeConfig
 from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
-from ..errors import InvalidParameter, NodeError, TimedOut
+from ..errors import InvalidParameter, NodeError
 from ..images.content import EmptyImageContentStore
 from ..interfaces import Channel, Telemetry
 from ..observe.swarm_events import SwarmEventEmitter
@@ -37,6 +37,7 @@ from ..state import keys
 from ..tasks import exception_event_fields
 from . import guest_loop
 from .clock import SystemClock
+from .cluster_start import wait_for_members, wait_until_closed
 from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.server import RpcServer
 from .grpc_services import make_operator_services
@@ -75,7 +76,6 @@ GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
 STOP_S = 3.0
 """How long a node may take to stop, beyond its containers' grace; the operating system cleans up the rest."""
-JOINED_POLL_S = 0.01
 CALLS_GRACE_S = 0.5
 """The grace period for gRPC calls in flight when the node stops."""
 
@@ -96,6 +96,10 @@ class SupervisorOptions:
     """The node is ready only when it has joined, and sees these members."""
     wrap_api: Callable[[Application], Application] = lambda app: app
     """Wraps the Engine API on the user's socket. The sockets inside containers serve the unwrapped API."""
+    report_joined: Callable[[], None] = lambda: None
+    """Called when the node has done its own part of the start, and waits only for other nodes."""
+    all_joined: int | None = None
+    """While the whole cluster starts: a pipe that is closed when all its nodes have joined."""
     awaits_containers: bool = False
     """The node is ready only when it has tried to start the containers that have a restart policy."""
     is_durable: bool = True
@@ -235,7 +239,8 @@ async def _start_node_components(
         config.name, lambda: agent.backend.system.node_info().id, agent.api_for
     )
     parts.push_async_callback(runtime.host_files.stop)
-    _enable_diagnostic_events(agent)
+    swarm_events = _enable_diagnostic_events(agent)
+    _note_cluster_start(agent, supervision, swarm_events)
     journals.subscribe_to_output(agent)
     await agent.start()
     if config.store and not agent.membership.has_joined:
@@ -254,10 +259,27 @@ async def _start_node_components(
     await calls.start()
     parts.push_async_callback(calls.stop, CALLS_GRACE_S)
     await _start_http_servers(config, agent, clock, parts, supervision)
-    await _wait_for_members(agent, supervision.members)
+    await _wait_until_ready(agent, supervision, swarm_events)
+    return store
+
+
+def _note_cluster_start(agent: Agent, supervision: SupervisorOptions, events: SwarmEventEmitter) -> None:
+    if supervision.all_joined is not None:
+        agent.services.leader.ignore_downtimes()
+        events.is_cluster_starting = True
+
+
+async def _wait_until_ready(agent: Agent, supervision: SupervisorOptions, events: SwarmEventEmitter) -> None:
+    """Wait for the node's own part of the start, and then for the other nodes. Raises TimedOut."""
+    await wait_for_members(agent, (agent.config.name,) if supervision.members else ())
     if supervision.awaits_containers:
         await wait_for_first_starts(agent.instances, timeouts.NOTICE_S * timeouts.timeout_scale_factor())
-    return store
+    supervision.report_joined()
+    if supervision.all_joined is not None:
+        await wait_until_closed(supervision.all_joined)
+        agent.services.leader.count_downtimes()
+    await wait_for_members(agent, supervision.members)
+    events.is_cluster_starting = False
 
 
 def _connect_measurements(agent: Agent, underlay: UdpUnderlay) -> None:
@@ -313,20 +335,6 @@ def _open_configured_store(
         raise InvalidParameter(f"the setting store is wrong: {error}") from None
 
 
-async def _wait_for_members(agent: Agent, names: tuple[str, ...]) -> None:
-    """Wait until the node has joined its configured swarm, and sees all nodes in ``names`` as alive.
-
-    Returns at once if the node has left that swarm. Raises TimedOut if the swarm does not form in time.
-    """
-    membership, deadline = agent.membership, timeouts.Deadline()
-    is_in_it = agent.formation.participation.join_listener.store == agent.config.store
-    if names and agent.swarm_cache.is_present and is_in_it:
-        while not (membership.has_joined and all(map(membership.is_member_alive, names))):
-            if deadline.is_over():
-                raise TimedOut(f"the swarm has not formed in time: {timeouts.REMEDY}")
-            await asyncio.sleep(JOINED_POLL_S)
-
-
 def _has_unauthenticated_tcp_api(config: NodeConfig) -> bool:
     return bool(config.engine_address) and config.certificates is None
 
@@ -355,14 +363,14 @@ async def _prepare_storage(config: NodeConfig, runtime: CrunRuntime, *, is_durab
         runtime.trees.keep_built_in_images_in(built_in_images_folder(config))
 
 
-def _enable_diagnostic_events(agent: Agent) -> None:
+def _enable_diagnostic_events(agent: Agent) -> SwarmEventEmitter:
     """Make the node emit telemetry events for changes in the swarm, and for the first drop of each kind."""
-    SwarmEventEmitter(agent.config.name, agent.swarm_cache, agent.telemetry)
     agent.counters.first_drop_listeners.append(
         lambda name, segment: agent.telemetry.emit(
             "drop.first", drop=name, network=segment, meaning=EXPLANATIONS[name]
         )
     )
+    return SwarmEventEmitter(agent.config.name, agent.swarm_cache, agent.telemetry)
 
 
 def _make_rng(config: NodeConfig, revision: int) -> random.Random:

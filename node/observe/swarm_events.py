@@ -21,6 +21,8 @@ class SwarmEventEmitter:
         self._cache = cache
         self._telemetry = telemetry
         self._begun = False
+        self.is_cluster_starting = False
+        """While it is set, members that come are not reported. Each of them reports its own start."""
         cache.connection_listeners.append(self._on_connection_change)
         cache.listeners.append(self._on_store_changes)
 
@@ -45,7 +47,7 @@ class SwarmEventEmitter:
             return
         for change in changes:
             match change.before, change.after:
-                case None, Member() as member:
+                case None, Member() as member if not self.is_cluster_starting:
                     self._emit_member_event("member.came", member)
                 case Member() as member, None:
                     self._emit_member_event("member.gone", member)

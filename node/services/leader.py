@@ -78,6 +78,15 @@ class Leader:
         self._wakeup = asyncio.Event()
         self._cache.listeners.append(self._on_store_changes)
 
+    def ignore_downtimes(self) -> None:
+        """Let no node count as down, because the nodes of a cluster are starting in turn."""
+        self._observations.counts_from = math.inf
+
+    def count_downtimes(self) -> None:
+        """Count the downtime of the nodes that are missing, from now on."""
+        self._observations.counts_from = self._clock.now()
+        self._wakeup.set()
+
     def _on_store_changes(self, changes: tuple[Change, ...]) -> None:
         if not self._membership.is_manager and not self._term:
             return

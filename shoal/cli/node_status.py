@@ -32,8 +32,9 @@ def node_statuses(
     statuses = statuses or query_statuses(entries)
     answers = {name: status for name, status in statuses.items() if status is not None}
     here = {entry.config.name for entry in entries if not entry.is_remote}
+    seen = {name: {member.name for member in answer.members} for name, answer in answers.items()}
     return {
-        name: _status_json(name, status, answers)
+        name: _status_json(name, status, seen)
         | {"open": _reachable_ports(status, is_here=name in here) if status else []}
         | {"fast_path": _fast_path_json(status)}
         for name, status in statuses.items()
@@ -56,12 +57,8 @@ async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus 
     return {entry.config.name: status for entry, status in zip(entries, statuses, strict=True)}
 
 
-def _status_json(name: str, status: NodeStatus | None, answers: dict[str, NodeStatus]) -> dict[str, Any]:
-    seen_by = [
-        other
-        for other, answer in answers.items()
-        if other != name and any(member.name == name for member in answer.members)
-    ]
+def _status_json(name: str, status: NodeStatus | None, seen: dict[str, set[str]]) -> dict[str, Any]:
+    seen_by = [other for other, members in seen.items() if other != name and name in members]
     if status is None:
         return {"store": None, "store_since_s": None, "revision": None, "seen_by": seen_by}
     return {

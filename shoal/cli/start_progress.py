@@ -13,9 +13,13 @@ class ClusterStartProgress:
     def show_ready_count(self, cluster: Cluster) -> None:
         """Update the terminal's progress line with the number of nodes that are ready."""
         ready = sum(entry.state == "ready" for entry in cluster.nodes)
-        what = (
-            "etcd" if cluster.swarm and not cluster.etcd else f"{ready} of {len(cluster.nodes)} hosts ready"
-        )
+        started = sum(entry.process is not None for entry in cluster.nodes)
+        if cluster.swarm and not cluster.etcd:
+            what = "etcd"
+        elif 0 < started < len(cluster.nodes):
+            what = f"{started} of {len(cluster.nodes)} hosts started"
+        else:
+            what = f"{ready} of {len(cluster.nodes)} hosts ready"
         text = f"Starting cluster {cluster.name}: {what}"
         if text != self._last:
             set_status_line(text)

@@ -47,7 +47,9 @@ def check_machine_has_room(hosts: int, *, running: int = 0, least: int = 1) -> N
     if not shortages:
         return
     shortages.sort(key=lambda shortage: shortage[0])
-    lines = [f"this machine has no room for {hosts} {'host' if hosts == 1 else 'hosts'}. Nothing was started."]
+    lines = [
+        f"this machine has no room for {hosts} {'host' if hosts == 1 else 'hosts'}. Nothing was started."
+    ]
     for _, need, needed, counted, headroom in shortages:
         lines.append(
             f"  {'The new hosts need' if counted else 'The cluster needs'} about {need.describe(needed)}, "

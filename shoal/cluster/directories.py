@@ -19,7 +19,10 @@ ROOM_MIN_BYTES = 1 << 20
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
 LONGEST_NAME = "x" * 32
 """As long as NAME permits. The paths of a cluster's sockets contain its name, and have a limit."""
-NODES_MAX = 50
+NODES_MAX = 250
+"""The hosts' LAN is a /24, and so is the ingress network of their swarm."""
+USUAL_NODES_MAX = 99
+"""The folder of a new cluster is chosen to have room for the sockets of so many hosts."""
 SOCKET_PATH_BYTES_MAX = 107
 """The longest path of a unix socket on Linux (unix(7))."""
 
@@ -38,8 +41,17 @@ def _own_folder_in(shared: str) -> Path:
     return Path(shared, f"shoal-{os.getuid()}")
 
 
-def _has_room_for_sockets(directory: Path) -> bool:
-    return len(os.fsencode(directory / f"node-{NODES_MAX}/docker.sock")) <= SOCKET_PATH_BYTES_MAX
+def _has_room_for_sockets(directory: Path, nodes: int = USUAL_NODES_MAX) -> bool:
+    return len(os.fsencode(directory / f"node-{nodes}/docker.sock")) <= SOCKET_PATH_BYTES_MAX
+
+
+def check_room_for_many_sockets(directory: Path, nodes: int) -> None:
+    """Raise ClusterError if a cluster's path leaves room for two digits in a host's name, but needs three."""
+    if _has_room_for_sockets(directory) and not _has_room_for_sockets(directory, nodes):
+        raise ClusterError(
+            f"the path {directory} is too long for the socket of node-{nodes}: "
+            f"use at most {USUAL_NODES_MAX} hosts, or start a cluster with a shorter --name"
+        )
 
 
 def _volatile_folders() -> list[Path]:
@@ -63,7 +75,7 @@ def is_cleaned_by_age(directory: Path) -> bool:
 def check_new_cluster_lasts(name: str) -> None:
     """Raise ClusterError if a new cluster would lie in /var/tmp, whose old files many systems delete."""
     if is_cleaned_by_age(home(name) / name):
-        room = SOCKET_PATH_BYTES_MAX - len(f"/{name}/node-{NODES_MAX}/docker.sock")
+        room = SOCKET_PATH_BYTES_MAX - len(f"/{name}/node-{USUAL_NODES_MAX}/docker.sock")
         raise ClusterError(
             f'cluster "{name}" has no lasting place, as your home has too long a path for its sockets: '
             f"set SHOAL_HOME to a folder whose path has at most {room} bytes, or choose a shorter --name"

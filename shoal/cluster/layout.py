@@ -8,6 +8,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from shoal.cluster.directories import check_room_for_many_sockets
 from shoal.cluster.processes import describe_port_owner, port_bind_error
 from shoal.cluster.record import (
     AUTHORITY,
@@ -24,7 +25,7 @@ from shoal.cluster.record import (
     NodeEntry,
     cluster_directory_path,
 )
-from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, LanNeighborAddresses, NodeConfig
+from shoal.node.config import ENVIRONMENT_PREFIX, ConfigError, NodeConfig
 from shoal.scenario.files.node_settings import permitted_settings
 from shoal.system.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 
@@ -33,6 +34,8 @@ ETCD_MEMBERS = (1, 3, 5)
 
 FIRST_SWARM_STORE = 201
 """The last octet of the first store of `docker swarm init`. Nodes use lower octets, etcd members higher."""
+NETWORKS = ("127.0", "127.1")
+"""A block K has the addresses NETWORK.K.0/24. The second has the hosts for which the first has no room."""
 
 FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
 """Per-machine settings: environment variables such as SHOAL_NODE_INTERNET set them for all clusters."""
@@ -101,6 +104,7 @@ def build_node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
         more = suggested_command("up --help")
         raise ClusterError(f'--set cannot change {taken[0]}, which is different for each host: see "{more}"')
     directory = cluster_directory_path(options.name)
+    check_room_for_many_sockets(directory, options.nodes)
     return [
         NodeEntry(config=_node_config(options, directory, block, number))
         for number in range(1, options.nodes + 1)
@@ -141,13 +145,9 @@ def add_node_entries(cluster: Cluster, nodes: int, managers: int) -> None:
         insecure=not cluster.tls,
         broker=cluster.mqtt_broker_address,
     )
-    for index, planned in enumerate(build_node_entries(options, cluster.block)):
-        if index < len(cluster.nodes):
-            entry = cluster.nodes[index]
-            entry.config = replace(entry.config, neighbors=planned.config.neighbors)
-        else:
-            own_settings = {key: getattr(planned.config, key) for key in PER_NODE_SETTINGS}
-            cluster.nodes.append(NodeEntry(config=replace(cluster.nodes[0].config, **own_settings)))
+    for planned in build_node_entries(options, cluster.block)[len(cluster.nodes) :]:
+        own_settings = {key: getattr(planned.config, key) for key in PER_NODE_SETTINGS}
+        cluster.nodes.append(NodeEntry(config=replace(cluster.nodes[0].config, **own_settings)))
 
 
 def move_to_block(cluster: Cluster, block: int) -> Cluster:
@@ -166,10 +166,7 @@ def move_to_block(cluster: Cluster, block: int) -> Cluster:
             underlay_address=moved(entry.config.underlay_address),
             store=tuple(map(moved, entry.config.store)),
             broker=moved(entry.config.broker) if cluster.own_broker else entry.config.broker,
-            neighbors={
-                name: replace(neighbor, underlay_address=moved(neighbor.underlay_address))
-                for name, neighbor in entry.config.neighbors.items()
-            },
+            neighbors={},  # records up to version 6 have them
         )
         nodes.append(replace(entry, config=config))
     former_blocks = sorted({*cluster.former_blocks, cluster.block} - {block})
@@ -178,10 +175,11 @@ def move_to_block(cluster: Cluster, block: int) -> Cluster:
 
 
 def address_in_block(address: str, former_blocks: Iterable[int], block: int) -> str:
-    """Return an address or address:port in 127.0.BLOCK.0/24, if it lies in a former block; else unchanged."""
+    """Return an address or address:port in ``block``, if it lies in a former block; else unchanged."""
     for former in former_blocks:
-        if address.startswith(prefix := f"127.0.{former}."):
-            return f"127.0.{block}.{address.removeprefix(prefix)}"
+        for network in NETWORKS:
+            if address.startswith(prefix := f"{network}.{former}."):
+                return f"{network}.{block}.{address.removeprefix(prefix)}"
     return address
 
 
@@ -218,7 +216,6 @@ def _node_config(options: ClusterOptions, directory: Path, block: int, number: i
             role="manager" if number <= options.managers else "worker",
             seed=options.seed,
             lan_hairpin=options.lan_hairpin,
-            neighbors=_other_hosts_on_lan(options, block, number),
             store_starter=directory / COMMAND_SOCKET,
             certificates=directory / "certificates" / name if secure else None,
             authority=directory / "certificates" / AUTHORITY if signs else None,
@@ -236,20 +233,13 @@ def _node_config(options: ClusterOptions, directory: Path, block: int, number: i
 
 
 def _underlay_address(block: int, node: int) -> str:
-    return f"127.0.{block}.{node + 1}"
+    last_octet = node + 1
+    network = NETWORKS[0] if last_octet < FIRST_SWARM_STORE else NETWORKS[1]
+    return f"{network}.{block}.{last_octet}"
 
 
 def _lan_address(node: int) -> str:
     return f"192.168.65.{node + 1}"
-
-
-def _other_hosts_on_lan(options: ClusterOptions, block: int, node: int) -> dict[str, LanNeighborAddresses]:
-    """Return the other hosts on the LAN of a node."""
-    return {
-        f"node-{other}": LanNeighborAddresses(_underlay_address(block, other), _lan_address(other))
-        for other in range(1, options.nodes + 1)
-        if other != node
-    }
 
 
 def _etcd_endpoints(options: ClusterOptions, block: int, node: int) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from typing import Literal
 
 from shoal.cluster import stored_data, stored_options
 from shoal.cluster.address_blocks import reserve_address_block, reserve_block_to_resume
+from shoal.cluster.capacity import check_machine_has_room
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.directories import check_new_cluster_lasts
 from shoal.cluster.layout import (
@@ -42,12 +43,14 @@ from shoal.cluster.supervisor_client import send_supervisor_command as send_supe
 from shoal.cluster.supervisor_process import Progress as Progress
 from shoal.cluster.supervisor_process import end_processes, start_supervisor
 from shoal.system.advice.suggestions import suggested_command
-from shoal.system.machine import durable_files
+from shoal.system.machine import durable_files, timeouts
 lazy from shoal.cluster.hosts.host import open_host
 lazy from shoal.cluster.live import etcd_binary
 lazy from shoal.cluster.live.address_move import check_can_move
 lazy from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume
 
+START_S = 2.0
+"""What each added host adds to the timeout: they start in turn."""
 LIVE_SUPERVISOR = "shoal.cluster.live.supervisor"
 SIMULATED_SUPERVISOR = "shoal.engines.simulator.cluster.supervisor"
 
@@ -59,6 +62,7 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
         claimed = reserve_address_block(options.block, name=options.name, last=options.temporary)
         with claimed.held:
             cluster = build_cluster_record(options, claimed.block)
+            check_machine_has_room(options.nodes)
             _download_etcd(cluster)
             owner = os.getpid() if options.temporary else None
             return start_supervisor(cluster, LIVE_SUPERVISOR, progress, claimed.held.fileno(), owner=owner)
@@ -166,6 +170,7 @@ def _resume_live(stored: Cluster, planned: Cluster, wanted_block: int | None, pr
     with reservation.held:
         planned = move_to_block(planned, reservation.block)
         check_ports_free(planned)
+        check_machine_has_room(len(planned.nodes), least=len(stored.nodes))
         planned.etcd_program, etcd_notice = choose_etcd_to_resume(planned)
         if planned.etcd_program is None:
             _download_etcd(planned)  # for a later `docker swarm init`
@@ -226,10 +231,16 @@ def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:
                 f'first stop it with "{suggested_command("stop", name)}"'
             )
         check_restartable(running)
+        check_machine_has_room(options.nodes, running=count)
         for entry in planned.nodes[count:]:
             check_node_ports_free(entry.config)
         send_supervisor_command(
-            running, command="add-nodes", nodes=str(options.nodes), managers=str(planned.manager_count)
+            running,
+            timeout_s=timeouts.HANG_S + START_S * (options.nodes - count),
+            what="the new hosts",
+            command="add-nodes",
+            nodes=str(options.nodes),
+            managers=str(planned.manager_count),
         )
         grown = require_running_cluster(name)
     for entry in grown.nodes[count:]:

@@ -37,7 +37,7 @@ from shoal.cluster.errors import ClusterFromNewerVersion as ClusterFromNewerVers
 from shoal.cluster.errors import ClusterTimedOut as ClusterTimedOut
 from shoal.cluster.locks import is_cluster_directory_locked
 from shoal.cluster.processes import ProcessIdentity, current_boot_id, is_process_alive, is_stopped_by_signal
-from shoal.node.config import NodeConfig
+from shoal.node.config import LanNeighborAddresses, NodeConfig
 from shoal.node.topology import Topology
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.decoding import prepared
@@ -140,7 +140,8 @@ class EtcdProgram(msgspec.Struct, frozen=True):
 class Cluster(msgspec.Struct, kw_only=True):
     """A cluster's nodes, processes and settings, as saved in its file cluster.json.
 
-    The cluster uses the loopback addresses 127.0.K.0/24, where K is ``block``.
+    The cluster uses the loopback addresses 127.0.K.0/24, where K is ``block``, and from its 200th host on
+    also 127.1.K.0/24.
     """
 
     name: str
@@ -186,6 +187,14 @@ class Cluster(msgspec.Struct, kw_only=True):
             if entry.config.name == name:
                 return entry
         raise NoSuchNode(self, name)
+
+    def neighbors_of(self, name: str) -> dict[str, LanNeighborAddresses]:
+        """Return the other hosts on a node's LAN. The record does not list them for each node."""
+        return {
+            config.name: LanNeighborAddresses(config.underlay_address, config.lan_address.partition("/")[0])
+            for config in (entry.config for entry in self.nodes)
+            if config.name != name
+        }
 
     @property
     def is_remote(self) -> bool:

@@ -35,8 +35,13 @@ def log_tail(log: Path) -> str:
     return " / ".join(lines[-LOG_LINES:]) or "its log is empty"
 
 
-def send_supervisor_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **words: str) -> Any:
-    """Have a cluster's supervisor process execute a command, and return the response. Raises ClusterError."""
+def send_supervisor_command(
+    cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, what: str = "", **words: str
+) -> Any:
+    """Have a cluster's supervisor process execute a command, and return the response. Raises ClusterError.
+
+    If ``what`` names what the command waits for, a long wait is reported on stderr.
+    """
     if cluster.is_remote:
         raise ClusterError(foreign_store_message(cluster))
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
@@ -45,7 +50,7 @@ def send_supervisor_command(cluster: Cluster, *, timeout_s: float = timeouts.HAN
             connection.connect(str(cluster.command_socket))
             connection.sendall(json.dumps(words).encode())
             connection.shutdown(socket.SHUT_WR)
-            timeouts.Deadline(timeout_s).wait_readable(connection.fileno())
+            timeouts.Deadline(timeout_s, what).wait_readable(connection.fileno())
             answer = json.loads(connection.recv(65536) or b"{}")
         except (OSError, ValueError) as error:
             raise (ClusterTimedOut if isinstance(error, TimeoutError) else ClusterError)(

@@ -132,7 +132,7 @@ def test_a_refused_command_changes_nothing_and_down_names_what_it_deletes(user):
     for command, reason in {
         "up -d --set log_levle=debug": "log_levle",
         "up -d --hosts 1": "has 2 hosts, so --hosts 1 contradicts it",
-        "up -d --hosts 51": "use 1 to 50",
+        "up -d --hosts 251": "use 1 to 250",
         "up -d --hosts 3 --managers 1": "--managers 1 contradicts",
         "up -d --no-swarm": "--no-swarm contradicts",
         "up -d --simulated": "--simulated contradicts",

@@ -174,7 +174,7 @@ def test_mistakes_are_one_sentence(shoal) -> None:  # type: ignore[no-untyped-de
             1,
             'cluster "one" is not running: start it with "shoal up -d --name one"',
         ),
-        (("up", "-d", "--hosts", "51", "--name", "one"), 1, "use 1 to 50"),
+        (("up", "-d", "--hosts", "251", "--name", "one"), 1, "use 1 to 250"),
         (("up", "--nosuch"), 2, "No such option"),
         (("env",), 2, "name a host"),
     ):

@@ -271,7 +271,7 @@ def listen(directory: Path) -> socket.socket:
         listening.bind(str(directory / SOCKET))
     finally:
         os.umask(before)
-    listening.listen(64)
+    listening.listen(socket.SOMAXCONN)  # all nodes may connect at once, and none waits for room
     return listening
 
 

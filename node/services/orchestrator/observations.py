@@ -24,6 +24,8 @@ class NodeDownAndTaskStartTimes:
         """When each dead node of the swarm was first seen down, by name."""
         self._ran: dict[str, float] = {}
         """When each task was first seen running or ended, by id."""
+        self.counts_from = -math.inf
+        """A node's downtime before this time does not count."""
 
     def record_changes(self, changes: Iterable[Change], now: float) -> None:
         """Record ``now`` as the time of any node failures and task starts among these store changes."""
@@ -51,14 +53,15 @@ class NodeDownAndTaskStartTimes:
 
     def nodes_down_for_at_least(self, after_s: float, now: float) -> Set[str]:
         """Return the names of the nodes that have been down for at least ``after_s``."""
-        return {name for name, since in self._gone.items() if since + after_s <= now}
+        return {name for name, since in self._gone.items() if max(since, self.counts_from) + after_s <= now}
 
     def next_downtime_deadline(self, times_s: Iterable[float], now: float) -> float:
         """Return the next time at which any node's downtime will reach one of the thresholds ``times_s``.
 
         Return infinity if no node is down, or if all thresholds have been passed.
         """
-        timestamps = (since + after_s for after_s in times_s for since in self._gone.values())
+        starts = [max(since, self.counts_from) for since in self._gone.values()]
+        timestamps = (since + after_s for after_s in times_s for since in starts)
         return min((timestamp for timestamp in timestamps if timestamp > now), default=math.inf)
 
     def ran_for(self, task: str, now: float) -> float | None:

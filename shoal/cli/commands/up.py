@@ -39,7 +39,7 @@ lazy from shoal.system.advice.borrowed_packages import (
 
 @click.command()
 @click.option(
-    "--hosts", "--nodes", "nodes", default=3, show_default=True, help="Number of hosts, at most 50."
+    "--hosts", "--nodes", "nodes", default=3, show_default=True, help="Number of hosts, at most 250."
 )
 @click.option(
     "--sites",

@@ -10,7 +10,7 @@ import shutil
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from shoal.cli.in_container.host import MANAGERS
+from shoal.cli.in_container.host import HOSTS_MAX, MANAGERS
 from shoal.cli.in_container.layout import CERTIFIED_SUBNET, STORE_NAME
 from shoal.cluster.authority import (
     CLOCK_BACK_S,
@@ -18,7 +18,7 @@ from shoal.cluster.authority import (
     issue_certificate,
     write_private_files,
 )
-from shoal.cluster.record import BENCH, METRICS_PASSWORD, NODES_MAX
+from shoal.cluster.record import BENCH, METRICS_PASSWORD
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject, Part
@@ -45,7 +45,7 @@ def provide_keys(own: Path, hosts: Path, etcd: Path, subnet: IPv4Network, now: f
     marker.unlink(missing_ok=True)
     addresses = tuple(map(str, subnet.hosts()))
     _hand_out(own, CertificateSubject(ETCD, "store", ETCD_NAMES, addresses), etcd, now)
-    for name in (f"node-{number}" for number in range(1, NODES_MAX + 1)):
+    for name in (f"node-{number}" for number in range(1, HOSTS_MAX + 1)):
         role: Part = "manager" if name in MANAGERS else "worker"
         _hand_out(own, CertificateSubject(name, role, (), addresses), hosts, now)
     password = secrets.token_urlsafe().encode()

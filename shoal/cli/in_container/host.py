@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from shoal.cli.in_container.layout import CERTIFIED_SUBNET, HOST_KEYS, HOSTS_NAME, STORE_NAME, subnet_around
-from shoal.cluster.record import METRICS_PASSWORD, NODES_MAX, ClusterError
+from shoal.cluster.record import METRICS_PASSWORD, ClusterError
 from shoal.node.config import CONTROL_PORT, ConfigError
 from shoal.node.edge.fast_path import process as fast_path
 from shoal.node.edge.sockets.address_discovery import discover_node_address, resolve_auto_settings
@@ -16,6 +16,8 @@ lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.files.sites_file import load_topology
 lazy from shoal.scenario.schema.topology import settings_for
 
+HOSTS_MAX = 50
+"""The number of hosts that get a certificate."""
 MANAGERS = ("node-1", "node-2", "node-3")
 """Further hosts are workers, so that removing their containers never costs the quorum."""
 USER_FILES = Path("/files")
@@ -49,7 +51,7 @@ def _discover_settings() -> dict[str, str]:
     if not (HOST_KEYS / name).is_dir():
         raise ClusterError(
             f'there is no certificate for a host "{name}": '
-            f"its container must have one of the names {project}-node-1 to {project}-node-{NODES_MAX}"
+            f"its container must have one of the names {project}-node-1 to {project}-node-{HOSTS_MAX}"
         )
     return settings | {
         "role": "manager" if name in MANAGERS else "worker",

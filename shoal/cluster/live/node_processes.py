@@ -75,7 +75,7 @@ def freeze_programs(*nodes: NodeEntry) -> None:
     """Send SIGSTOP to the nodes' keepers and container processes, but leave the node processes running."""
     # Look them up first: a server that outlives its clients would sync what a power failure is to lose, and
     # one that outlives its peers would react.
-    keepers = [keeper.pid for node in nodes for keeper in _keeper_processes(node)]
+    keepers = [keeper.pid for keeper in _keeper_processes(*nodes)]
     stopped, new = set[int](), [*keepers, *_descendant_pids(keepers)] if keepers else []
     while new:
         for process in [identify_process(pid) for pid in new]:
@@ -89,11 +89,15 @@ def resume(node: NodeEntry) -> bool:
 
     The node's keeper process gets the signal too, and then resumes the node's containers.
     """
+    for keeper in _keeper_processes(node):
+        send_signal(keeper, signal.SIGCONT)
+    return _resume_agent(node)
+
+
+def _resume_agent(node: NodeEntry) -> bool:
     if (node.config.directory / PAUSED).exists():
         _note_change(node.config, "up")
     (node.config.directory / PAUSED).unlink(missing_ok=True)
-    for keeper in _keeper_processes(node):
-        send_signal(keeper, signal.SIGCONT)
     fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=False)
     send_signal(node.process, WAS_PAUSED)
     return send_signal(node.process, signal.SIGCONT)
@@ -106,8 +110,10 @@ def stop(
 
     The timeout is extended by ``grace_s``, the time that the nodes may wait for their containers.
     """
+    for keeper in _keeper_processes(*nodes):
+        send_signal(keeper, signal.SIGCONT)
     for node in nodes:
-        resume(node)
+        _resume_agent(node)
         send_signal(node.process, number)
     running = [node.process for node in nodes if node.process is not None]
     for process in wait_for_exit(running, STOP_S + grace_s):
@@ -155,15 +161,14 @@ def _finish_pending_disk_syncs(node: NodeEntry) -> bool:
     return wait_until_processes_idle(serving, SYNCS_S)
 
 
-def _keeper_processes(node: NodeEntry) -> Iterator[ProcessIdentity]:
+def _keeper_processes(*nodes: NodeEntry) -> Iterator[ProcessIdentity]:
     for entry in Path("/proc").glob("[0-9]*"):
         try:
             arguments = (entry / "cmdline").read_bytes().decode(errors="replace").split("\0")
         except OSError:
             continue
-        if is_keeper_command_for_node(node.config.directory, arguments) and (
-            process := identify_process(int(entry.name))
-        ):
+        is_keeper = any(is_keeper_command_for_node(node.config.directory, arguments) for node in nodes)
+        if is_keeper and (process := identify_process(int(entry.name))):
             yield process
 
 

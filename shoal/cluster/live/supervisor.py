@@ -14,6 +14,7 @@ If this process dies, the nodes keep running; `shoal down` finds them by the rec
 
 import asyncio
 import contextlib
+import dataclasses
 import gc
 import os
 import select
@@ -33,6 +34,7 @@ from shoal.cluster.live.cluster_etcd import keep_downloaded_etcd
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
 from shoal.cluster.live.services import ClusterServices
+from shoal.cluster.live.start_queue import NodeStartQueue
 from shoal.cluster.live.startup_progress import StartupProgressPipe
 from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
 from shoal.cluster.locks import lock_cluster_directory
@@ -52,6 +54,10 @@ lazy from shoal.node.edge.process import SupervisorOptions, run
 
 SIGNALS = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 SAVE_AGAIN_S = 1.0
+JOINED, READY = b"+", b"."
+"""What a node writes to its pipe as it starts."""
+NODES_PER_SAVE = 10
+"""While nodes wait for their start, the record is saved after so many, because it grows with the cluster."""
 
 
 class LiveClusterSupervisor:
@@ -67,7 +73,8 @@ class LiveClusterSupervisor:
         self.children: dict[int, NodeEntry] = {}
         self.leases = DeadNodeLeaseRevoker(self._close_inherited_descriptors)
         self.is_record_saved = True
-        self.has_started = self.stopping = False
+        self.starts = NodeStartQueue()
+        self.has_started = self.stopping = self.is_resuming = False
         self.stops_gracefully = not cluster.is_temporary
 
     # -- starting ---------------------------------------------------------------------------------
@@ -115,9 +122,10 @@ class LiveClusterSupervisor:
         gc.enable()
         if is_resuming:
             end_last_run(cluster, self._close_inherited_descriptors)
-        for entry in cluster.nodes:
-            # In a cluster that has been used, other nodes may have left the swarm.
-            self._fork_agent(entry, [entry] if is_resuming else cluster.nodes, is_resuming=is_resuming)
+        self.is_resuming = is_resuming
+        self.starts.open_pipe()
+        self.starts.add(cluster.nodes)
+        self._fork_due_agents()
         self._save_and_announce_cluster_state()
         self.services.operator_ports.open(cluster.nodes)
 
@@ -138,12 +146,18 @@ class LiveClusterSupervisor:
             signal.signal(number, lambda *_: None)
         self.selector.register(reader, selectors.EVENT_READ, self._handle_signals)
 
-    def _fork_agent(self, entry: NodeEntry, members: list[NodeEntry], *, is_resuming: bool = False) -> None:
-        """Fork the process for one node.
+    def _fork_due_agents(self) -> None:
+        for entry in self.starts.take_due():
+            self._fork_agent(entry, self.starts.all_joined)
+
+    def _fork_agent(self, entry: NodeEntry, all_joined: int | None = None) -> None:
+        """Fork the process for one node. ``all_joined`` is the pipe of the cluster's start (start_queue.py).
 
         The child signals that it is ready by writing to a pipe. If etcd has a quorum, the child first waits
-        until it sees all of ``members`` in the swarm.
+        until it sees itself in the swarm, and in a new cluster also all other nodes.
         """
+        is_new_cluster = all_joined is not None and not self.is_resuming  # else nodes may have left the swarm
+        members = self.cluster.nodes if is_new_cluster else [entry]
         has_store = self.store is not None and self.store.has_quorum
         awaited = tuple(member.config.name for member in members) if has_store else ()
         wrap_api = partial(WrongHostHintMiddleware, self.cluster.name, entry.config.name)
@@ -151,7 +165,8 @@ class LiveClusterSupervisor:
             os.getpid(),
             awaited,
             wrap_api,
-            awaits_containers=is_resuming,
+            all_joined=all_joined,
+            awaits_containers=all_joined is not None and self.is_resuming,
             is_durable=not self.cluster.is_temporary,
             sigterm_grace_s=GRACE_S_MAX,
             read_neighbors=partial(_read_neighbors, self.cluster.name, entry.config.name),
@@ -187,12 +202,15 @@ class LiveClusterSupervisor:
         os.dup2(output, 1)
         os.dup2(output, 2)
 
-        def report_ready() -> None:
+        def report(step: bytes) -> None:
             with contextlib.suppress(BrokenPipeError):  # the supervisor has died
-                os.write(ready, b".")
-            os.close(ready)
+                os.write(ready, step)
+            if step == READY:
+                os.close(ready)
 
-        return run(entry.config, ready=report_ready, supervision=supervision)
+        config = msgspec.structs.replace(entry.config, neighbors=self.cluster.neighbors_of(entry.config.name))
+        supervision = dataclasses.replace(supervision, report_joined=partial(report, JOINED))
+        return run(config, ready=partial(report, READY), supervision=supervision)
 
     def _close_inherited_descriptors(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
@@ -201,20 +219,28 @@ class LiveClusterSupervisor:
         self.services.operator_ports.close()
         self.selector.close()
         self.changes.close()
+        self.starts.close_writer()
 
     def _on_ready_pipe_readable(self, entry: NodeEntry, pid: int, reader: int) -> None:
         """Mark a node as ready if it has written to its pipe, unless the process ``pid`` has exited.
 
         Once all nodes are ready, start the MQTT broker.
         """
+        step = os.read(reader, 1)
+        self.starts.end_turn(entry)
+        self._fork_due_agents()
+        if step == JOINED:
+            if self.starts and len(self.starts) % NODES_PER_SAVE == 0:
+                self.is_record_saved = False
+            return
         self.selector.unregister(reader)
-        is_ready = bool(os.read(reader, 1))
         os.close(reader)
         self._reap_agents()
-        if is_ready and entry.process is not None and entry.process.pid == pid:
+        if step == READY and entry.process is not None and entry.process.pid == pid:
             entry.state = "ready"
-        self._save_and_announce_cluster_state()
+        self.is_record_saved = False  # the event loop saves it once for all nodes that are ready now
         if not self.has_started and all(node.state == "ready" for node in self.cluster.nodes):
+            self._save_and_announce_cluster_state()
             self.has_started = True
             if self.services.broker is not None:
                 self.services.broker.start()  # not earlier: it would take processor time from the nodes
@@ -242,13 +268,13 @@ class LiveClusterSupervisor:
 
     def _reap_agents(self) -> None:
         """Reap the node processes that have exited, and mark their nodes as dead in cluster.json."""
-        for pid, entry in list(self.children.items()):
-            ended, _ = os.waitpid(pid, os.WNOHANG)
-            if ended:
-                del self.children[pid]
-                if entry.process is not None and entry.process.pid == pid:
-                    entry.process, entry.state = None, "dead"
-                self._save_and_announce_cluster_state()
+        ended = [pid for pid in self.children if os.waitpid(pid, os.WNOHANG)[0]]
+        for pid in ended:
+            entry = self.children.pop(pid)
+            if entry.process is not None and entry.process.pid == pid:
+                entry.process, entry.state = None, "dead"
+        if ended:
+            self._save_and_announce_cluster_state()
 
     def _save_and_announce_cluster_state(self) -> None:
         """Save cluster.json, answer the commands that have finished, and tell `shoal up` to read the file."""
@@ -311,8 +337,8 @@ class LiveClusterSupervisor:
         cluster.save_record()
         for entry in cluster.nodes[:count]:
             send_signal(entry.process, signal.SIGHUP)
-        for entry in cluster.nodes[count:]:
-            self._fork_agent(entry, [entry])
+        self.starts.add(cluster.nodes[count:])
+        self._fork_due_agents()
         self._save_and_announce_cluster_state()
         self.services.operator_ports.open(cluster.nodes[count:])
 
@@ -331,7 +357,7 @@ class LiveClusterSupervisor:
                 raise ClusterError(f"{entry.config.name} does not stop (process {left[0].pid}): try again")
             self._reap_agents()
         self.leases.start_due_revocations()
-        self._fork_agent(entry, [entry])
+        self._fork_agent(entry)
         self._save_and_announce_cluster_state()
 
     # -- stopping ---------------------------------------------------------------------------------
@@ -352,7 +378,7 @@ class LiveClusterSupervisor:
 
 def _read_neighbors(name: str, node: str) -> dict[str, LanNeighborAddresses]:
     cluster = load(name)
-    return cluster.node_by_name(node).config.neighbors if cluster else {}
+    return cluster.neighbors_of(node) if cluster else {}
 
 
 def main() -> int:

@@ -35,6 +35,7 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
         simulated = f'"{suggested_command("sim")}"'
         advice = {
             EngineFeature.MANY_NODES: f": {simulated} plays it in a simulation, if it has no real programs",
+            EngineFeature.NODES_BEYOND_GUEST: f': use "{suggested_command("play")}"',
             EngineFeature.LOCAL: f': use "{suggested_command("play --allow-local")}"',
             EngineFeature.FINDING: f': use "{suggested_command("play")}"',
             EngineFeature.CLOCKS: f", except with {simulated} on x86-64. {CLOCK_ADVICE}",

@@ -22,7 +22,8 @@ from shoal.scenario.validation.data_folders import ADVICE, disk_fault_targets, t
 from shoal.scenario.validation.limits import Key, Problem
 from shoal.system.advice.suggestions import suggested_command
 
-REAL_NODES_MAX = 50
+GUEST_NODES_MAX = 50
+REAL_NODES_MAX = 250
 """The size of the largest live cluster (shoal/cluster/record.py)."""
 type EngineName = Literal["simulator", "guest", "live"]
 
@@ -46,14 +47,17 @@ class EngineFeature(Enum):
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"
     FINDING = "`finding`"
+    NODES_BEYOND_GUEST = f"more than {GUEST_NODES_MAX} hosts"
     MANY_NODES = f"more than {REAL_NODES_MAX} hosts"
     WHOLE_DISK = "`disk` without a `data` folder"
 
 
 _SIMULATED = frozenset({EngineFeature.MANY_NODES, EngineFeature.WHOLE_DISK})
 OFFERS: dict[EngineName, frozenset[EngineFeature]] = {
-    "simulator": _SIMULATED,
-    "guest": frozenset(EngineFeature) - _SIMULATED - {EngineFeature.LOCAL, EngineFeature.FINDING},
+    "simulator": _SIMULATED | {EngineFeature.NODES_BEYOND_GUEST},
+    "guest": frozenset(EngineFeature)
+    - _SIMULATED
+    - {EngineFeature.LOCAL, EngineFeature.FINDING, EngineFeature.NODES_BEYOND_GUEST},
     "live": frozenset(EngineFeature) - _SIMULATED - {EngineFeature.CLOCKS},
 }
 
@@ -76,6 +80,9 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
     if scenario.nodes > REAL_NODES_MAX:
         reason = f"{scenario.nodes} hosts are too many for one machine ({REAL_NODES_MAX} at most)"
         yield EngineRequirement(EngineFeature.MANY_NODES, ("nodes",), reason)
+    elif scenario.nodes > GUEST_NODES_MAX:
+        reason = f"{scenario.nodes} hosts are too many for the guest kernel ({GUEST_NODES_MAX} at most)"
+        yield EngineRequirement(EngineFeature.NODES_BEYOND_GUEST, ("nodes",), reason)
     if scenario.finding:
         yield EngineRequirement(EngineFeature.FINDING, ("finding",), "its experiments run in real time")
     if scenario.compose:

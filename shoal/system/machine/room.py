@@ -1,11 +1,12 @@
 """Measures the memory, disk space and cores that this machine has free, within the limits of a container."""
 
-import asyncio
 import os
 import re
 import shutil
 import time
+from collections.abc import Iterator
 from pathlib import Path
+lazy import asyncio
 
 from shoal.system.linux.namespaces import read_proc_file
 
@@ -16,10 +17,26 @@ CGROUP = "/sys/fs/cgroup"
 
 def available_memory_bytes() -> int:
     """Return how much memory programs can still take without swapping."""
-    available = _number_after("MemAvailable:", "/proc/meminfo") << 10
-    if (limit := read_proc_file(f"{CGROUP}/memory.max")).isdecimal():
-        return min(available, int(limit) - _number_after("anon", f"{CGROUP}/memory.stat"))
-    return available
+    return memory_headroom()[0]
+
+
+def memory_headroom() -> tuple[int, str]:
+    """Return the available memory in bytes, and the file of the control group's limit if that bounds it."""
+    found = [(_number_after("MemAvailable:", "/proc/meminfo") << 10, "")]
+    for group in control_groups("memory"):
+        for file, used in (("memory.max", "anon"), ("memory.limit_in_bytes", "total_rss")):  # versions 2, 1
+            if (limit := read_proc_file(f"{group}/{file}")).isdecimal():
+                found.append((int(limit) - _number_after(used, f"{group}/memory.stat"), f"{group}/{file}"))
+    return min(found)
+
+
+def control_groups(controller: str) -> Iterator[Path]:
+    """Yield the folders of this process's control groups and of their ancestors (cgroups(7))."""
+    for line in read_proc_file("/proc/self/cgroup").splitlines():
+        _, controllers, path = line.split(":", 2)
+        if not controllers or controller in controllers.split(","):
+            own = Path(path.lstrip("/"))
+            yield from (Path(CGROUP, controllers, group) for group in (own, *own.parents))
 
 
 def free_disk_bytes(folder: Path) -> int:

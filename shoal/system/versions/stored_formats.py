@@ -86,7 +86,7 @@ STORE = VersionedFormat(1, "move the file away to start empty")
 """state.db, as SQLite's user_version. It also covers the files and logs of the node's containers."""
 RECORD = VersionedFormat(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
-CLUSTER = VersionedFormat(6, "stop the cluster with the Shoal that started it")
+CLUSTER = VersionedFormat(7, "stop the cluster with the Shoal that started it")
 """cluster.json. It has all settings of its nodes, so a new setting or default needs a new version."""
 RECORDING = VersionedFormat(5, _SAME_SHOAL)
 """The first line of a recording, and of a saved moment. See also simulator/cluster/old_recordings/."""

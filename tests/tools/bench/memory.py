@@ -27,7 +27,7 @@ def sampled_gib() -> Iterator[list[float]]:
 
     def sample() -> None:
         while not is_over.wait(INTERVAL_S):
-            samples.append(sum(map(_pss_kib, _processes() - earlier)) / KIB_PER_GIB)
+            samples.append(sum(map(pss_kib, _processes() - earlier)) / KIB_PER_GIB)
 
     with ThreadPoolExecutor(1) as pool:
         sampling = pool.submit(sample)
@@ -44,7 +44,7 @@ def _processes() -> set[int]:
             return set(cpu.tree(os.getpid()))
 
 
-def _pss_kib(pid: int) -> int:
+def pss_kib(pid: int) -> int:
     """Return the PSS of a process. If it hides that, return its RSS, which is never less."""
     for file, field in ("smaps_rollup", "Pss"), ("status", "VmRSS"):
         with suppress(PermissionError, *ENDED):
