@@ -1,8 +1,8 @@
 """Applies the NAT of hosts and balancers, in the kernel's IP stack of the fast path.
 
 rules.py marks each frame with the number of its forwarding entry, which covers one direction of a connection.
-Here the mark selects a conntrack zone and the new addresses for DNAT and SNAT. Its upper half selects the
-route to the receiver's interface, because containers on different hosts often have the same address.
+Here the mark selects a conntrack zone and the new addresses for DNAT and SNAT. Its upper half selects a
+routing table (routes.py).
 
 Each mark has its own zone. So a stale conntrack entry can neither misdirect a later connection that goes to
 another task, nor force NAT to change that connection's port. Conntrack's TCP checks are off, because it sees
@@ -11,29 +11,22 @@ only part of a connection: any packet may go through the switchboard instead.
 Setting the fields of a packet directly would be simpler, but newer kernels refuse that in a user namespace.
 """
 
-import socket
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
-from ...keeper import interfaces
 from ...keeper.nftables import NftCommandRunner
-from .commands import interface_exists, nft_map_update_commands
-from .ways import FastPathEntry, NatRewrite
+from .commands import nft_map_update_commands
+from .routes import ReceiverRoutes
+from .ways import SERVERS_MAX, WAYS_MAX, FastPathEntry, NatRewrite
 
 WAY_NUMBERS, PORT_NUMBERS = range(1, 1 << 15), range(1 << 15, 1 << 16)
 """The lower halves of the marks of connections, and of opened ports. They are also 16-bit conntrack zones."""
 
-_FIRST_ROUTE = 256
-"""A route's number is also that of its routing table. The kernel's own tables have lower numbers."""
-_NEXT_HOP = "169.254.0.1"
-"""Stands for the receiver in each route. No packet has this address."""
 _TABLE = "ip shoal_services"
 _RULES = f"""
 table {_TABLE} {{
-    map zones {{ typeof meta mark : ct zone; }}
+    map zones {{ typeof meta mark : ct zone; size {WAYS_MAX + 2 * SERVERS_MAX}; }}
     map destinations {{ type mark : ipv4_addr; }}
     map destinations_with_port {{ type mark : ipv4_addr . inet_service; }}
     map sources {{ type mark : ipv4_addr; }}
@@ -70,6 +63,7 @@ _SETTINGS = {
     **{f"ipv4/conf/{which}/{name}": 0 for which in ("all", "default") for name in ("rp_filter", "proxy_arp")},
     **{f"ipv4/conf/{which}/send_redirects": 0 for which in ("all", "default")},
     "ipv4/conf/all/accept_local": 1,  # this saves a route lookup for the source of each packet
+    "ipv4/ip_early_demux": 0,  # and this a search for its socket
     "ipv4/ip_forward": 1,
 }
 
@@ -92,46 +86,12 @@ class ServiceNatManager:
         packet_filter.run_commands(_RULES)
         for name, value in _SETTINGS.items():
             Path("/proc/sys/net", name).write_text(str(value))
-        rule = f"fwmark {_FIRST_ROUTE << 16} table {_FIRST_ROUTE}"
-        # Without the routes of lo, the kernel refuses a next hop that is "onlink".
-        interfaces.run_ip_batch(["link set lo up", f"rule add {rule}", f"rule delete {rule}"])
-        self._routes: dict[int, tuple[int, str]] = {}
-        """Maps each interface to the number of its route, and to the receiver's MAC address."""
-
-    def remove_stale_routes(self) -> None:
-        """Remove the routes to interfaces that are gone."""
-        for interface in [index for index in self._routes if not interface_exists(index)]:
-            number, _ = self._routes.pop(interface)
-            interfaces.run_ip_batch([f"rule delete {_selector(number)}"])
-
-    def add_route(self, way: FastPathEntry) -> bool:
-        """Add the route that an entry with NAT needs. Return False if its interface is gone."""
-        assert way.rewrite is not None, "only ways with NAT are routed"
-        number, mac = self._routes.get(way.to, (0, ""))
-        if mac == way.rewrite.mac:
-            return True
-        taken = {route for route, _ in self._routes.values()}
-        new = number or next(route for route in count(_FIRST_ROUTE) if route not in taken)
-        with suppress(OSError):  # the interface has just gone; its node will send a new statement
-            place = f"{_NEXT_HOP} dev {socket.if_indextoname(way.to)}"
-            interfaces.run_ip_batch(
-                [
-                    f"neigh replace {place} lladdr {way.rewrite.mac} nud permanent",
-                    f"route replace default via {place} onlink table {new}",
-                    *([] if number else [f"rule add {_selector(new)}"]),
-                ]
-            )
-            self._routes[way.to] = new, way.rewrite.mac
-        return way.to in self._routes
+        self.routes = ReceiverRoutes()
 
     def mark(self, way: FastPathEntry, number: int, zone: int) -> MarkedRewrite:
         """Return the mark of an entry whose route has been added."""
         assert way.rewrite is not None, "only ways with NAT have marks"
-        return MarkedRewrite(self._routes[way.to][0] << 16 | number, zone, way.rewrite)
-
-
-def _selector(route: int) -> str:
-    return f"fwmark {route << 16:#x}/0xffff0000 table {route} priority {route}"
+        return MarkedRewrite(self.routes.mark_of(way) | number, zone, way.rewrite)
 
 
 def nat_commands(verb: str, rewrites: Iterable[MarkedRewrite]) -> Iterator[str]:

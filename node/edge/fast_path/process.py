@@ -156,7 +156,7 @@ class FastPathController:
 
     def _idle_times_of(self, node: _Node) -> dict[str, float]:
         """Return the idle time in seconds of each connection in the kernel, by its place in the statement."""
-        idle, times = self._rules.connection_idle_times(), {}
+        idle, times = self._rules.idle_times.read(), {}
         for place, stated in enumerate(node.statement.translations):
             flows = self._permitted.flow_names.get((node.address, stated), ())
             if (idle_s := min((idle.get(flow, math.inf) for flow in flows), default=math.inf)) < math.inf:

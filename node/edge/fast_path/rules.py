@@ -1,9 +1,9 @@
 """Keeps the fast path's nftables table in sync with the forwarding entries that the nodes permit.
 
-A frame that matches the map `direct` is forwarded at once. A frame that matches the map `connections` or
-`lossy` goes to a chain that applies packet loss, and then forwards it or marks it for NAT (nat.py). ports.py
-has the frames of ports that the kernel opens. Every other frame goes to its node's switchboard, which can
-handle all traffic.
+A frame that matches the map `direct` is forwarded at once, and one that matches `translated` is marked for
+NAT (nat.py). A frame that matches the map `connections` or `lossy` first goes to a chain that applies packet
+loss. ports.py has the frames of ports that the kernel opens. Every other frame goes to its node's
+switchboard, which can handle all traffic.
 
 Entries with NAT share their chains, because nft adds a rule much more slowly than a map element. Source:
 nft(8).
@@ -22,16 +22,15 @@ from .commands import interface_exists, nft_map_update_commands, run_nft_command
 from .counting import CHAINS as COUNTING_CHAINS
 from .counting import COUNT_AND_DROP, COUNT_FORWARDED, KernelFlowCounter
 from .heartbeats import WATCHDOG_RULE, Watchdog
+from .idle_times import IdleTimeReader
 from .nat import WAY_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
-from .pairs import Loss, Pairs
+from .pairs import PAIRS_MAX, Loss, Pairs
 from .ports import FIND_PORT, PortRuleManager
 from .ports import SETS as PORT_SETS
 from .ports import TABLE as _TABLE
 from .recent_flows import REMEMBER, RecentFlowTracker
 from .ways import WAYS_MAX, FastPathEntry, Flow, OpenedPort, Pair, Ways
 
-USED_S = 30
-"""How long the kernel remembers the last frame of a connection."""
 BULK_MS = 100
 """After a super-frame under loss, its flow takes the switchboard for this long, so that it stays in order."""
 SLOWER = "the fast path does not carry traffic to"
@@ -43,17 +42,24 @@ _ENDS_OF_FRAME = "ip saddr . ip daddr . tcp sport . tcp dport"
 _TIMED = f"flags dynamic, timeout; size {8 * WAYS_MAX}; timeout"
 _DIRECT = f"""
 add table {_TABLE}
-add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; }}
+add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; size {PAIRS_MAX}; }}
 add set {_TABLE} paired {{ type iface_index . ether_addr; }}
 """
-"""`paired` has the keys of `direct`: older kernels cannot only test whether a map has a key."""
+"""`paired` has the keys of `direct`: older kernels cannot only test whether a map has a key.
+
+A map with a size gets a simpler hash table, whose lookups take half the time.
+"""
 _SETS = f"""
 add map {_TABLE} lossy {{ type iface_index . ether_addr : verdict; }}
+add map {_TABLE} translated {{ type iface_index . {_ENDS} : mark; size {WAYS_MAX}; counter; }}
 add map {_TABLE} connections {{ type iface_index . {_ENDS} : verdict; }}
 add map {_TABLE} marks {{ type iface_index . {_ENDS} : mark; }}
-add set {_TABLE} used {{ type {_ENDS}; {_TIMED} {USED_S}s; }}
 add set {_TABLE} bulk {{ type iface_index . inet_service . inet_service; {_TIMED} {BULK_MS}ms; }}
+add chain {_TABLE} marked
+add rule {_TABLE} marked meta mark != 0 meta pkttype set host accept
+add rule {_TABLE} marked iif . {_ENDS_OF_FRAME} vmap @connections
 """
+"""`translated` has every flow with NAT. If a flow needs a chain, its mark there is 0, and `marks` has it."""
 _FORWARD = (
     f"meta l4proto != tcp iif . ether daddr @paired {REMEMBER}",
     "fwd to iif . ether daddr map @direct",
@@ -61,14 +67,14 @@ _FORWARD = (
 _NAT = 0
 """A placeholder for FastPathEntry.to, which means that the chain passes its frames to the NAT of nat.py."""
 _TO_NAT = (
-    f"update @used {{ {_ENDS_OF_FRAME} }}",  # a rule of its own, because it fails if the set is full
     # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
     f"meta mark set iif . {_ENDS_OF_FRAME} map @marks meta pkttype set host",
     "accept",  # without this, the frame would go on to the map `lossy`
 )
 _FIND_TRANSLATION = (
     # Hosts and balancers must see the flags that change a connection's state.
-    f"tcp flags & (fin | syn | rst | ack) == ack iif . {_ENDS_OF_FRAME} vmap @connections",
+    f"tcp flags & (fin | syn | rst | ack) == ack meta mark set iif . {_ENDS_OF_FRAME} map @translated"
+    " goto marked",
     *FIND_PORT,
 )
 _FIND_WAY = (
@@ -76,7 +82,6 @@ _FIND_WAY = (
     "iif . ether daddr vmap @lossy",
 )
 _COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
-_USED = re.compile(r"([\d.]+ \. [\d.]+ \. \d+ \. \d+)(?: timeout \w+)? expires (?:(\d+)s)?(?:(\d+)ms)?")
 
 
 class ForwardingRuleManager:
@@ -105,6 +110,7 @@ class ForwardingRuleManager:
         self._run_commands([_DIRECT, COUNTING_CHAINS])
         self.flow_counter = KernelFlowCounter(self._filter)
         self.recent_flows = RecentFlowTracker(self._filter, _TABLE)
+        self.idle_times = IdleTimeReader(self._filter, f"{_TABLE} translated")
         self.watchdog = Watchdog(self._filter, _TABLE) if has_watchdog else None
         self._forward = (WATCHDOG_RULE, *_FORWARD) if has_watchdog else _FORWARD
         self._run_commands(_ingress_hook_commands(loopback, self._forward))
@@ -147,9 +153,9 @@ class ForwardingRuleManager:
         """
         nat = self._nat
         if nat is not None:
-            nat.remove_stale_routes()
-        ways = {key: way for key, way in ways.items() if way.rewrite is None or (nat and nat.add_route(way))}
-        opened = [port for port in ports if nat and all(map(nat.add_route, _ways_of(port)))]
+            nat.routes.remove_stale()
+        ways = {key: way for key, way in ways.items() if way.rewrite is None or (nat and nat.routes.add(way))}
+        opened = [port for port in ports if nat and all(map(nat.routes.add, _ways_of(port)))]
         self._remove_stale_entries(pairs, ways)
         if self._ports is not None:
             self._run_commands(list(self._ports.removal_commands(opened)))
@@ -163,6 +169,8 @@ class ForwardingRuleManager:
         kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
         kept_ways = {key: way for key, way in self._ways.items() if ways.get(key) == way}
         ended = self._ways.keys() - kept_ways.keys()
+        flows = [key for key in ended if len(key) == 5]
+        chained = [key for key in ended if _needs_chain(self._ways[key])]
         chains = [self._chains.pop(way) for way in self._chains.keys() - set(map(_chain_key, ways.values()))]
         marks = [self._marks.pop(way) for way in self._marks.keys() - set(map(_nat_mark_key, ways.values()))]
         self._run_commands(
@@ -173,9 +181,10 @@ class ForwardingRuleManager:
                 *nft_map_update_commands(
                     "delete", f"{_TABLE} paired", map(_format_key, self._pairs.keys() - kept_pairs.keys())
                 ),
-                *_loss_and_nat_map_commands("delete", dict.fromkeys(ended, "")),
+                *nft_map_update_commands("delete", f"{_TABLE} translated", map(_format_key, flows)),
+                *_loss_and_nat_map_commands("delete", dict.fromkeys(chained, "")),
                 *nft_map_update_commands(
-                    "delete", f"{_TABLE} marks", (_format_key(key) for key in ended if len(key) == 5)
+                    "delete", f"{_TABLE} marks", (_format_key(key) for key in chained if len(key) == 5)
                 ),
                 *(f"delete chain {_TABLE} w{number}" for number in chains),
                 *nat_commands("delete", marks),
@@ -226,14 +235,17 @@ class ForwardingRuleManager:
             assert self._nat is not None, "without it, no way has NAT"
             zone = next(free)
             marks[way] = self._nat.mark(way, zone, zone)
-        lacking = set(map(_chain_key, new.values())) - self._chains.keys()
+        chained = {key: way for key, way in new.items() if _needs_chain(way)}
+        lacking = set(map(_chain_key, chained.values())) - self._chains.keys()
         chains = {way: next(self._next_chains) for way in lacking}
         losses = {loss.id for way in chains for side in way.losses for loss in side} - self._counted.keys()
         self._marks |= marks
         self._chains |= chains
         new_pairs = (f"{_format_key(pair)} : {pairs[pair]}" for pair in pairs.keys() - self._pairs.keys())
-        new_marks = (f"{_format_key(key)} : {self._marks[way].mark}" for key, way in with_nat.items())
-        new_ways = {key: f" : goto w{self._chains[_chain_key(way)]}" for key, way in new.items()}
+        flows = {key: self._marks[way].mark for key, way in with_nat.items()}
+        new_marks = (f"{_format_key(key)} : {mark}" for key, mark in flows.items() if key in chained)
+        new_flows = (f"{_format_key(key)} : {0 if key in chained else mark}" for key, mark in flows.items())
+        new_ways = {key: f" : goto w{self._chains[_chain_key(way)]}" for key, way in chained.items()}
         self._run_commands(
             [
                 *(line for loss in losses for line in _loss_counter_commands(loss)),
@@ -245,6 +257,7 @@ class ForwardingRuleManager:
                 ),
                 *nft_map_update_commands("add", f"{_TABLE} direct", new_pairs),
                 *_loss_and_nat_map_commands("add", new_ways),
+                *nft_map_update_commands("add", f"{_TABLE} translated", new_flows),
             ]
         )
         self._counted |= {loss: Counter() for loss in losses}
@@ -272,15 +285,6 @@ class ForwardingRuleManager:
         for loss in ended:
             del self._counted[loss]
 
-    def connection_idle_times(self) -> dict[str, float]:
-        """Return how many seconds each translated connection on the fast path has been idle.
-
-        Each direction of a connection has its own entry, keyed by its addresses and ports in nftables
-        notation. Entries disappear after USED_S seconds without traffic.
-        """
-        found = _USED.findall(self._filter.run_commands(f"list set {_TABLE} used"))
-        return {flow: USED_S - int(seconds or 0) - int(ms or 0) / 1000 for flow, seconds, ms in found}
-
     def _run_commands(self, commands: list[str]) -> None:
         run_nft_commands_in_batches(self._filter, commands)
 
@@ -291,6 +295,11 @@ def _ways_of(port: OpenedPort) -> list[FastPathEntry]:
 
 def _format_key(key: Pair | Flow) -> str:
     return " . ".join(map(str, key))
+
+
+def _needs_chain(way: FastPathEntry) -> bool:
+    """Return whether an entry does more than NAT."""
+    return _chain_key(way) != FastPathEntry(_NAT)
 
 
 def _chain_key(way: FastPathEntry) -> FastPathEntry:

@@ -32,7 +32,7 @@ from .pairs import (
 DESTINATIONS_MAX = 4096
 """Limit per node. A full table is cleared, and its entries are learned again."""
 IDLE_TIMES_S = 5.0
-"""Time between two reads of the idle times of connections: well below USED_S in rules.py."""
+"""Time between two reads of the idle times of connections, and so their precision (idle_times.py)."""
 _FAULT_BITS = 40
 """The id of a loss is the node's number, followed by so many bits of the fault's sequence number."""
 

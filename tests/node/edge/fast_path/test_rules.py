@@ -25,7 +25,7 @@ way = FastPathEntry(task, rewrite=NatRewrite("02:42:0a:00:01:03", "10.0.1.9", "1
 ways = {(client, "10.0.1.7", "10.0.1.2", 5000, 80): way}
 
 def count():
-    print(NftCommandRunner().run_commands("list map netdev shoal connections").count("goto"))
+    print(NftCommandRunner().run_commands("list map netdev shoal translated").count("packets"))
 """
 
 
