@@ -5,7 +5,7 @@ rules are Docker's (moby: libnetwork/network.go, addSvcRecords and ResolveName).
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ..errors import Unavailable
 
@@ -21,6 +21,26 @@ class _EndpointDnsEntry:
     has_pointer_record: bool
 
 
+@dataclass(slots=True)
+class _Index:
+    """Finds entries by name and by address. The inner keys are endpoint ids, oldest first."""
+
+    addresses: dict[str, dict[str, str]] = field(default_factory=dict)
+    primary_names: dict[str, dict[str, str]] = field(default_factory=dict)
+
+    def add(self, endpoint: str, entry: _EndpointDnsEntry) -> None:
+        for name in entry.names:
+            self.addresses.setdefault(_lower_case(name), {})[endpoint] = entry.address
+        if entry.has_pointer_record:
+            self.primary_names.setdefault(entry.address, {})[endpoint] = entry.names[0]
+
+    def remove(self, endpoint: str, entry: _EndpointDnsEntry) -> None:
+        for name in dict.fromkeys(map(_lower_case, entry.names)):
+            _remove_endpoint_from_index(self.addresses, name, endpoint)
+        if entry.has_pointer_record:
+            _remove_endpoint_from_index(self.primary_names, entry.address, endpoint)
+
+
 class Zone:
     """The names and addresses of the endpoints in the network called ``network``."""
 
@@ -30,9 +50,16 @@ class Zone:
         """The name of the network in reverse lookups. Other lookups take either name."""
         self._table: dict[str, tuple[str, ...]] | None = None
         """The cached result of addresses_by_name(); None after a change."""
-        self._names: dict[str, dict[str, str]] = {}
-        self._reverse: dict[str, dict[str, str]] = {}
         self._entries: dict[str, _EndpointDnsEntry] = {}
+        self._index: _Index | None = None
+        """Built at the first lookup: every host of a network has all its names, and many never ask."""
+
+    def _current_index(self) -> _Index:
+        if self._index is None:
+            self._index = _Index()
+            for endpoint, entry in self._entries.items():
+                self._index.add(endpoint, entry)
+        return self._index
 
     def add_endpoint(
         self, endpoint: str, names: Sequence[str], address: str, *, has_pointer_record: bool = True
@@ -51,13 +78,9 @@ class Zone:
         if not names:
             return
         self._table = None
-        self._entries[endpoint] = _EndpointDnsEntry(
-            tuple(name.lower() for name in names), address, has_pointer_record
-        )
-        for name in self._entries[endpoint].names:
-            self._names.setdefault(name, {})[endpoint] = address
-        if has_pointer_record:
-            self._reverse.setdefault(address, {})[endpoint] = names[0]
+        entry = self._entries[endpoint] = _EndpointDnsEntry(tuple(names), address, has_pointer_record)
+        if self._index is not None:
+            self._index.add(endpoint, entry)
 
     def remove_endpoint(self, endpoint: str) -> None:
         """Remove an endpoint; without effect if it is not known."""
@@ -65,14 +88,12 @@ class Zone:
         if entry is None:
             return
         self._table = None
-        for name in dict.fromkeys(entry.names):
-            _remove_endpoint_from_index(self._names, name, endpoint)
-        if entry.has_pointer_record:
-            _remove_endpoint_from_index(self._reverse, entry.address, endpoint)
+        if self._index is not None:
+            self._index.remove(endpoint, entry)
 
     def addresses_for_name(self, name: str) -> tuple[str, ...]:
         """Return a name's distinct addresses, oldest first; empty if the name is unknown."""
-        owners = self._names.get(name.lower())
+        owners = self._current_index().addresses.get(name.lower())
         return tuple(dict.fromkeys(owners.values())) if owners else ()
 
     def addresses_by_name(self) -> dict[str, tuple[str, ...]]:
@@ -80,7 +101,7 @@ class Zone:
         if self._table is None:
             self._table = {
                 name: tuple(owners.values()) if len(owners) == 1 else tuple(sorted({*owners.values()}))
-                for name, owners in self._names.items()
+                for name, owners in self._current_index().addresses.items()
             }
         return self._table
 
@@ -89,8 +110,12 @@ class Zone:
 
         NAME is the primary name of the oldest endpoint with the address.
         """
-        owners = self._reverse.get(address)
+        owners = self._current_index().primary_names.get(address)
         return f"{next(iter(owners.values()))}.{self.domain}" if owners else None
+
+
+def _lower_case(name: str) -> str:
+    return name if name.islower() else name.lower()  # lower() would copy each name
 
 
 def _remove_endpoint_from_index(table: dict[str, dict[str, str]], key: str, endpoint: str) -> None:

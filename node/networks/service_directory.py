@@ -9,6 +9,7 @@ task.
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from sys import intern
 from typing import NamedTuple
 
 from ..dns.zones import DnsZoneRegistry
@@ -96,7 +97,7 @@ class ServiceDiscoveryUpdater:
         names = task.service_name, *(alias for attachment in attached for alias in attachment.aliases)
         if not is_stopping:
             means_tasks = () if address else names
-            self._zones.add_endpoint(endpoint, (*(f"tasks.{name}" for name in names), *means_tasks))
+            self._zones.add_endpoint(endpoint, (*(intern(f"tasks.{name}") for name in names), *means_tasks))
         if address:
             self._zones.add_service(endpoint, names, address)
 

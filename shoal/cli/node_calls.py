@@ -3,9 +3,9 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from shoal.cluster.connections import connect_node, describe_failed_call
+from shoal.cluster.connections import connect_node, describe_failed_call, timeout_for_many
 from shoal.cluster.record import ClusterError, NodeEntry
-from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 
@@ -33,7 +33,7 @@ def call_nodes[Answer](
         config = entry.config
         check_node_running(entry)
         try:
-            async with connect_node(config) as client:
+            async with connect_node(config, timeout_for_many(TIMEOUT_S, len(entries))) as client:
                 return await question(client)
         except NodeUnreachable as error:
             raise ClusterError(f"{config.name}: {await describe_failed_call(config, error)}") from None

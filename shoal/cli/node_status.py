@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from ipaddress import ip_address
 from typing import Any
 
-from shoal.cluster.connections import connect_node
+from shoal.cluster.connections import connect_node, timeout_for_many
 from shoal.cluster.record import NodeEntry
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
@@ -48,7 +48,7 @@ async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus 
         ):  # another node may have its address now
             return None
         try:
-            async with connect_node(entry.config, TIMEOUT_S) as client:
+            async with connect_node(entry.config, timeout_for_many(TIMEOUT_S, len(entries))) as client:
                 return await client.fetch_status()
         except NodeUnreachable, NodeError:
             return None

@@ -14,6 +14,14 @@ from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import check_tls_handshake
 from shoal.node.errors import Unavailable
 
+SHARED_S = 0.02
+"""What each further node adds to the timeout of calls that go to many nodes at once."""
+
+
+def timeout_for_many(timeout_s: float, count: int) -> float:
+    """Return the timeout of each of ``count`` calls at once. Their answers wait for one process."""
+    return timeout_s + SHARED_S * (count - 1)
+
 
 def connect_node(
     config: NodeConfig, timeout_s: float = TIMEOUT_S, is_up: Callable[[], bool] | None = None

@@ -135,9 +135,14 @@ def find_cluster_processes(directory: Path) -> Iterator[ProcessIdentity]:
             yield process
 
 
-def wait_for_exit(processes: list[ProcessIdentity], timeout_s: float) -> list[ProcessIdentity]:
-    """Wait up to ``timeout_s`` for processes to exit; return those that have not."""
-    deadline = timeouts.Deadline(timeout_s)
+def wait_for_exit(
+    processes: list[ProcessIdentity], timeout_s: float, what: str = ""
+) -> list[ProcessIdentity]:
+    """Wait up to ``timeout_s`` for processes to exit; return those that have not.
+
+    If ``what`` names what the caller waits for, a long wait is reported on stderr.
+    """
+    deadline = timeouts.Deadline(timeout_s, what)
     return [process for process in processes if not _wait_for_process_exit(process, deadline)]
 
 

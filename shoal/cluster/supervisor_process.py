@@ -165,7 +165,8 @@ def end_processes(name: str, *, is_graceful: bool) -> bool:
         is_hurried = not (is_graceful or cluster.is_remote)
         send_signal(cluster.supervisor, signal.SIGCONT)
         send_signal(cluster.supervisor, signal.SIGINT if is_hurried else signal.SIGTERM)
-        wait_for_exit([cluster.supervisor], STOP_TIMEOUT_S + (GRACE_S_MAX if is_graceful else 0))
+        timeout_s = STOP_TIMEOUT_S + (GRACE_S_MAX if is_graceful else 0)
+        wait_for_exit([cluster.supervisor], timeout_s, "the cluster to stop")
     if cluster is not None and is_graceful and (orphans := [node for node in cluster.nodes if node.is_alive]):
         node_processes.stop(*orphans, grace_s=GRACE_S_MAX)
     has_killed = False

@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
 
-from shoal.cluster.connections import connect_node
+from shoal.cluster.connections import connect_node, timeout_for_many
 from shoal.cluster.live.node_processes import seconds_in_state
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load, require_running_cluster
 from shoal.node.chaos.table import ActiveFault
@@ -27,6 +27,8 @@ from shoal.web.walks import PacketPathRecorder
 TICK_S = 0.1
 POLL_S, POLL_MANY_S, MANY = 0.25, 0.7, 12
 """The polling interval per node: POLL_S, or POLL_MANY_S in a cluster of at least MANY nodes."""
+POLL_S_PER_NODE = 0.015
+"""In a very large cluster, the interval grows with the number of nodes."""
 ANSWER_S = 2.0
 MEMBERS_S = 1.0
 """The polling interval for the member list of a remote swarm."""
@@ -156,14 +158,15 @@ class ClusterPoller:
 
     async def _poll_node(self, entry: NodeEntry) -> None:
         node = entry.config.name
-        async with connect_node(entry.config, ANSWER_S) as client:
+        async with connect_node(entry.config, timeout_for_many(ANSWER_S, len(self.cluster.nodes))) as client:
             while True:
                 asked_at = time.monotonic()
                 answer = await self._query_node(entry, client)
                 self._advance_clock()
                 self._record_response(node, answer)
                 self._has_updates.set()
-                await asyncio.sleep(POLL_S if len(self.cluster.nodes) < MANY else POLL_MANY_S)
+                count = len(self.cluster.nodes)
+                await asyncio.sleep(POLL_S if count < MANY else max(POLL_MANY_S, POLL_S_PER_NODE * count))
                 if self._wait_for_change:
                     await self._wait_for_change(node, time.monotonic() - asked_at)
 

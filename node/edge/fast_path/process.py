@@ -16,7 +16,8 @@ import os
 import select
 import socket
 import time
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -58,6 +59,7 @@ class _Node:
     address: str
     heartbeats: HeartbeatMonitor | None = None
     statement: ForwardingRequest = _EMPTY
+    previous: ForwardingRequest = _EMPTY
 
 
 class FastPathController:
@@ -79,6 +81,25 @@ class FastPathController:
         self._nodes: dict[socket.socket, _Node] = {}
         self._frozen: set[str] = set()
         self._permitted = PermittedWays()
+        self._is_outdated = False
+        """Whether a statement has changed since the rules were computed."""
+
+    def take_statement(self, connection: socket.socket, message: dict[str, Any]) -> None:
+        """Store a node's statement, which answer_statement() must follow. Raises msgspec.ValidationError.
+
+        The rules depend on all nodes, so they are computed once for the statements that come together.
+        """
+        node = self._nodes[connection]
+        statement = msgspec.convert(message, prepared(ForwardingRequest), str_keys=True)
+        node.previous, node.statement = node.statement, statement
+        questions = {name: getattr(statement, name) for name in _QUESTIONS}
+        self._is_outdated |= replace(node.previous, number=statement.number, **questions) != statement
+
+    def answer_statement(self, connection: socket.socket) -> None:
+        """Bring the kernel's rules up to date, and respond to a node's last statement. Raises OSError."""
+        if self._is_outdated:
+            self._update_rules()
+        messages.send(connection, self._response_to(self._nodes[connection]), ())
 
     def answer(self, connection: socket.socket, message: dict[str, Any]) -> None:
         """Handle one message to the fast path process, and send the response.
@@ -90,14 +111,13 @@ class FastPathController:
             case {"node": str(node)}:
                 self._register(connection, node)
             case {"freeze": str(node), "on": bool(is_frozen)}:
-                (self._frozen.add if is_frozen else self._frozen.discard)(node)
-                self._update_rules()
+                if is_frozen != (node in self._frozen):
+                    (self._frozen.add if is_frozen else self._frozen.discard)(node)
+                    self._update_rules()
                 messages.send(connection, {}, ())
             case _:
-                statement = msgspec.convert(message, prepared(ForwardingRequest), str_keys=True)
-                messages.send(
-                    connection, self._apply_forwarding_request(self._nodes[connection], statement), ()
-                )
+                self.take_statement(connection, message)
+                self.answer_statement(connection)
 
     def _register(self, connection: socket.socket, address: str) -> None:
         if self._number == NODES_MAX:
@@ -135,12 +155,8 @@ class FastPathController:
         if self._is_watchdog_fed:
             self._rules.watchdog.feed()
 
-    def _apply_forwarding_request(self, node: _Node, statement: ForwardingRequest) -> dict[str, Any]:
-        """Update the kernel's rules from a node's new list of permitted traffic; return the response."""
-        before, node.statement = node.statement, statement
-        questions = {name: getattr(statement, name) for name in _QUESTIONS}
-        if replace(before, number=statement.number, **questions) != statement:
-            self._update_rules()
+    def _response_to(self, node: _Node) -> dict[str, Any]:
+        before, statement = node.previous, node.statement
         response: dict[str, Any] = {"number": statement.number}
         if losses := before.loss_fault_ids | statement.loss_fault_ids:
             response["losses"] = self._rules.read_and_reset_loss_counts(losses)
@@ -172,6 +188,7 @@ class FastPathController:
             self._remove_unused_counters()
 
     def _update_rules(self) -> None:
+        self._is_outdated = False
         awake = {
             node.address: node.statement
             for node in self._nodes.values()
@@ -214,34 +231,50 @@ class FastPathServer:
                 self._next_check_at = time.monotonic() + INTERVAL_S
                 self._fast_path.check_heartbeats()
             wait_ms = 1000 * max(0.0, self._next_check_at - time.monotonic())
+        stating: list[socket.socket] = []
         for ready, _ in self._poll.poll(wait_ms):
             if ready == self._listener.fileno():
                 connection, _ = self._listener.accept()
                 connection.setblocking(False)
                 self._connections[connection.fileno()] = connection
                 self._poll.register(connection, select.POLLIN)
-            elif not self._handle_message(self._connections[ready]):
-                connection = self._connections.pop(ready)
-                self._poll.unregister(connection)
-                if self._fast_path is not None:
-                    self._fast_path.remove_connection(connection)
-                connection.close()
-
-    def _handle_message(self, connection: socket.socket) -> bool:
-        """Handle one message; return False at EOF or after an error."""
-        try:
-            message, _ = messages.receive(connection)
-            if message is None:
-                return False
-            if self._fast_path is None and "freeze" in message:
-                messages.send(connection, {}, ())  # no node has real containers
             else:
-                self._get_or_create_controller().answer(connection, message)
+                with self._closing_on_error(connection := self._connections[ready]):
+                    self._handle_message(connection, stating)
+        for connection in stating:
+            with self._closing_on_error(connection):
+                self._get_or_create_controller().answer_statement(connection)
+
+    def _handle_message(self, connection: socket.socket, stating: list[socket.socket]) -> None:
+        """Handle one message. If it is a statement, add its connection to ``stating``, for a later answer."""
+        message, _ = messages.receive(connection)
+        if message is None:
+            self._close(connection)
+        elif self._fast_path is None and "freeze" in message:
+            messages.send(connection, {}, ())  # no node has real containers
+        elif "number" in message:
+            self._get_or_create_controller().take_statement(connection, message)
+            stating.append(connection)
+        else:
+            self._get_or_create_controller().answer(connection, message)
+
+    @contextmanager
+    def _closing_on_error(self, connection: socket.socket) -> Iterator[None]:
+        try:
+            yield
         except (OSError, msgspec.ValidationError, KeyError, ValueError) as error:
+            if connection.fileno() < 0:
+                raise  # the kernel has not removed a closed node's entries
             with suppress(OSError):
                 messages.send(connection, {"error": str(error)}, ())
-            return False
-        return True
+            self._close(connection)
+
+    def _close(self, connection: socket.socket) -> None:
+        del self._connections[connection.fileno()]
+        self._poll.unregister(connection)
+        with connection:
+            if self._fast_path is not None:
+                self._fast_path.remove_connection(connection)
 
     def _get_or_create_controller(self) -> FastPathController:
         """Return the object that manages the forwarding rules; on first use, create it and its namespaces.
