@@ -15,11 +15,10 @@ from .api.app import EngineApiApp
 from .api.backend import EngineApiBackend
 from .api.container_socket import RestrictedEngineApi
 from .builder.builder import ImageBuilder
-from .chaos.changes import IdlePause
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
-from .chaos.cut_peers import follow_cut_peers
+from .chaos.cut_peers import CutNotifier, follow_cut_peers
 from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
 from .chaos.fast_path_policy import FastPathPolicy, TranslatingHost
 from .chaos.kinds import Plane
@@ -401,7 +400,6 @@ class Agent:
             self.telemetry,
             self.calls,
             self._report_task_failure,
-            IdlePause(self.faults, deps.clock, self.config.idle_pause_s).wait,
         )
         self.swarm, self.services, self.formation = mode.swarm, mode.services, mode.formation
         self.swarm_warnings = mode.warnings
@@ -440,6 +438,9 @@ class Agent:
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")
         self.tasks.start(follow_cut_peers(self.faults, self.peers, self.deps.clock), "cut peers")
+        if (probes := self.membership.probes).rests:
+            notifier = CutNotifier(self.faults, self.swarm_cache, probes, self.deps.control, self.deps.clock)
+            self.tasks.start(notifier.notify_cut_peers(), "notices of cuts")
         self.tasks.start(self.plugin_discovery.activate_and_notify_plugins(), "plugins")
         await restore_containers(self.container_records, self.instances, self.supervisor, self.clock.wall())
         await self.builder.clean_up_interrupted_builds()
@@ -561,6 +562,8 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     )
     fast_path_policy.is_in_other_site = agent.site.is_in_other_site
     agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
+    for cache in agent.caches.values():
+        cache.listeners.append(lambda _: fast_path_policy.on_records_changed())
     changes = agent.ineffective_changes
     cuts = ControlPlaneCuts(
         agent.config, agent.swarm_cache, agent.faults, agent.underlay, deps.clock, changes

@@ -155,8 +155,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """What else tasks can reserve: counts such as "ssd=3", or names such as "gpu=UUID1"."""
     lease_s: float = 3.0
     """How long a silent host counts as alive."""
-    idle_pause_s: float = 0.0
-    """Saves CPU time: the least time between checks that the store and the other hosts still answer."""
+    idle_pause_s: float = 60.0
+    """Time between checks that the cluster's own etcd answers. With 0, an idle host also sends probes."""
     node_down_after_s: float = 15.0
     """How long a host must have been dead before the swarm replaces the tasks of its services."""
     key_rotation_s: float = 43_200.0

@@ -8,6 +8,7 @@ A bare task can lose its exception: asyncio reports it only when the task is gar
 """
 
 import asyncio
+import math
 import re
 import traceback
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
@@ -50,6 +51,27 @@ def start_task[Result](
     If the task fails with an exception whose type is not in ``raises``, that is reported as a bug.
     """
     return TaskScope(report_unexpected_exception).start(work, name, raises=raises)
+
+
+class RoundsOnDemand:
+    """Paces a periodic chore, and leaves out the rounds before which nobody has called ``request``."""
+
+    def __init__(self) -> None:
+        self._requested = asyncio.Event()
+
+    def request(self, *_: object) -> None:
+        """Ask for the next round. The arguments are ignored, so this can be any kind of listener."""
+        self._requested.set()
+
+    async def wait(self, clock: Clock, interval_s: float) -> int:
+        """Sleep for a whole number of intervals, until a round has been requested. Return that number."""
+        began = clock.now()
+        await self._requested.wait()
+        idle_s = clock.now() - began
+        rounds = math.floor(idle_s / interval_s) + 1
+        await clock.sleep(rounds * interval_s - idle_s)
+        self._requested.clear()
+        return rounds
 
 
 class TaskScope:

@@ -1,8 +1,6 @@
 """Reports which faults have started or ended, and waits for the next change."""
 
 import asyncio
-import contextlib
-import math
 from dataclasses import dataclass
 
 from ..interfaces import Clock
@@ -10,8 +8,6 @@ from .table import ActiveFault, FaultTable
 
 CHANGE_S_MIN = 0.001
 """The minimum wait for a change: rounding could otherwise yield the current time again."""
-ALERT_ROUNDS = 3
-"""How many rounds of routine checks keep their normal interval after a fault has started or ended."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,33 +54,3 @@ async def wait_for_fault_change(table: FaultTable, clock: Clock) -> None:
     finally:
         table.listeners.remove(changed.set)
         timer.cancel()
-
-
-class IdlePause:
-    """Delays the rounds of a routine check by up to ``pause_s``, but not after a fault has started or ended.
-
-    So a node that saves CPU time notices a partition as soon as any other node does.
-    """
-
-    def __init__(self, table: FaultTable, clock: Clock, pause_s: float) -> None:
-        self._table, self._clock, self._pause_s = table, clock, pause_s
-        self._alert_rounds = 0
-        self._next_change = math.inf
-        table.listeners.append(self._become_alert)
-
-    def _become_alert(self) -> None:
-        self._alert_rounds = ALERT_ROUNDS
-
-    async def wait(self) -> None:
-        """Wait until the next round's normal interval may begin."""
-        if not self._pause_s:
-            return
-        if self._clock.now() >= self._next_change:
-            self._become_alert()
-        if not self._alert_rounds:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(self._pause_s):
-                    await wait_for_fault_change(self._table, self._clock)
-                self._become_alert()
-        self._alert_rounds = max(0, self._alert_rounds - 1)
-        self._next_change = self._table.next_fault_change_time(self._clock.now())

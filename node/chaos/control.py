@@ -131,13 +131,15 @@ class FaultyControlHandler:
             raise refusal(f"a fault cuts {peer} off")
 
 
-def faults_that_cut_off(table: FaultTable, peer: str, now: float) -> Iterator[FaultApplier]:
-    """Yield the faults that would stop all of Docker's gossip with a peer, in either direction.
+def faults_that_cut_off(
+    table: FaultTable, peer: str, now: float, port: int = GOSSIP_PORT
+) -> Iterator[FaultApplier]:
+    """Yield the faults that would stop all of Docker's gossip, or of another port, with a peer.
 
     Lesser faults do not count: Docker tries each probe on several paths, and also over TCP.
     """
     for direction in (Direction.OUTGOING, Direction.INCOMING):
-        traffic = _control_rpc_attributes(table, direction, peer, GOSSIP_PORT)
+        traffic = _control_rpc_attributes(table, direction, peer, port)
         for active in table.faults_matching_traffic(traffic, now):
             if active.fault.kind.stops_all_traffic(active.fault.start, now):
                 yield active

@@ -1,15 +1,25 @@
-"""Connects a node's faults with the members that they have made unreachable (swarm/reachability.py)."""
+"""Connects a node's faults with the members that they cut off (swarm/reachability.py, swarm/probes.py)."""
 
 import asyncio
 import contextlib
 import math
 
-from ..interfaces import Clock
-from ..swarm.reachability import PeerReachability
+from shoal.system.machine import timeouts
+
+from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable
+from ..model.member import Member
+from ..state.store_cache import StoreCache
+from ..state.view import Changes
+from ..swarm.probes import MemberProber
+from ..swarm.reachability import CALLS_AT_ONCE, TIMEOUT_S, PeerReachability
 from .control import faults_that_cut_off
+from .faults import GOSSIP_PORT, SWARM_PORT
+from .impairments.agent import StalledWatch
+from .kinds import Plane
 from .table import FaultTable
 
 WAIT_MIN_S = 0.001
+RETRY_S = 1.0
 
 
 async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Clock) -> None:
@@ -30,11 +40,98 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
     table.listeners.append(changed.set)
     ends_at = math.inf
     while True:
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(
-                None if ends_at == math.inf else max(WAIT_MIN_S, ends_at - clock.now())
-            ):
-                await changed.wait()
-        changed.clear()
+        await _wait_until(changed, ends_at, clock)
         ends_at = table.next_fault_change_time(clock.now()) if peers.unreachable else math.inf
         await peers.check_unreachable()
+
+
+async def _wait_until(changed: asyncio.Event, at: float, clock: Clock) -> None:
+    """Wait for an event, but no longer than until ``at``, and clear it."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(None if at == math.inf else max(WAIT_MIN_S, at - clock.now())):
+            await changed.wait()
+    changed.clear()
+
+
+class CutNotifier:
+    """Makes both sides of a cut suspect each other at once, since resting nodes send no probe to miss.
+
+    The notice is a part of the fault, and not a message of the swarm. So ``control`` must bypass the faults.
+    """
+
+    def __init__(
+        self,
+        table: FaultTable,
+        cache: StoreCache,
+        probes: MemberProber,
+        control: ControlRpcTransport,
+        clock: Clock,
+    ) -> None:
+        self._table, self._cache, self._probes = table, cache, probes
+        self._control, self._clock = control, clock
+        self._changed = asyncio.Event()
+        self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
+        self._is_aware: dict[str, bool] = {}
+        """The members that are cut off, and whether each knows it."""
+        table.listeners.append(self._changed.set)
+        cache.listeners.append(self._on_changes)
+        probes.is_needed_by_faults = self._has_fault_that_needs_probes
+
+    def _has_fault_that_needs_probes(self) -> bool:
+        """Return whether a fault stalls the watch, or could act on calls and has touched nothing yet."""
+        return any(
+            isinstance(seen.fault.kind, StalledWatch)
+            or (Plane.CONTROL in seen.fault.scope.planes and not seen.hits)
+            for seen in self._table.list_active_faults(self._clock.now())
+        )
+
+    def _on_changes(self, changes: Changes) -> None:
+        if self._table.is_empty:
+            return
+        for change in changes.of_record_types(Member):
+            if isinstance(change.after, Member):  # a member that comes back has no suspects, and is none
+                is_me = change.after.name == self._table.node
+                self._is_aware |= dict.fromkeys(self._is_aware if is_me else [change.after.name], False)
+                self._changed.set()
+
+    async def notify_cut_peers(self) -> None:
+        """Suspect each member that a fault cuts off, and give it notice, until cancelled."""
+        while True:
+            again_at = self._table.next_fault_change_time(self._clock.now())
+            self._probes.wake()
+            self._find_cut_peers()
+            await asyncio.gather(*(self._notify(name) for name, knows in self._is_aware.items() if not knows))
+            if not all(self._is_aware.values()):
+                again_at = min(again_at, self._clock.now() + RETRY_S)
+            await _wait_until(self._changed, again_at, self._clock)
+
+    def _find_cut_peers(self) -> None:
+        table, now, before = self._table, self._clock.now(), self._is_aware
+        self._is_aware = {}
+        if table.is_empty:
+            return
+        for name in self._cache.view.members:
+            ports = SWARM_PORT, GOSSIP_PORT
+            scopes = [
+                cut.fault.scope for port in ports for cut in faults_that_cut_off(table, name, now, port)
+            ]
+            if scopes and name != table.node:
+                has_own_fault = any(scope.is_mutual or scope.is_on_all_hosts for scope in scopes)
+                self._is_aware[name] = before.get(name, has_own_fault)
+                self._probes.doubt(name)
+
+    async def _notify(self, name: str) -> None:
+        me = self._table.node
+        async with self._calls:
+            if (member := self._cache.view.members.get(name)) is None:
+                return
+            self._is_aware[name] = True
+            try:
+                async with timeouts.timeout(TIMEOUT_S):
+                    if await self._control.check_suspects(member.control_address, sender=me, suspects=[me]):
+                        return
+            except NodeCutOff:
+                return  # by a fault of its own
+            except NodeUnreachable, TimeoutError:
+                pass
+            self._is_aware[name] = False

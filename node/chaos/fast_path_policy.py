@@ -113,6 +113,8 @@ class FastPathPolicy:
         self.listeners: list[Callable[[], None]] = []
         self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
+        self.on_records_changed: Callable[[], None] = lambda: None
+        """Called after each change in a store, which may have allowed more peers."""
         self.host: TranslatingHost | None = None
         self.is_in_other_site: Callable[[str], bool] = lambda address: False
         self._end: Timer | None = None

@@ -106,6 +106,8 @@ class Scope:
     """
     is_on_all_hosts: bool = False
     """Whether every host gets this fault. The real machine then has it too, as if it were one more host."""
+    is_mutual: bool = False
+    """Whether each of the peers gets this fault too, towards this node."""
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:

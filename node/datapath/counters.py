@@ -65,6 +65,8 @@ class Counters:
         default_factory=list, repr=False, compare=False
     )
     """Called with the reason and the segment when a reason is counted on a segment for the first time."""
+    on_drop: Callable[[], None] | None = field(default=None, repr=False, compare=False)
+    """Called once, at the next drop."""
     observers: FrameObserverRegistry = field(default_factory=FrameObserverRegistry, repr=False, compare=False)
     """The observers that see every hop of these frames."""
     loss_listener: LossListener | None = field(default=None, repr=False, compare=False)
@@ -130,6 +132,9 @@ class Counters:
             for listener in self.first_drop_listeners:
                 listener(name, segment)
         self.drops[key] += frames
+        if self.on_drop is not None:
+            on_drop, self.on_drop = self.on_drop, None
+            on_drop()
 
     def list_drop_counts(self) -> tuple[DropCount, ...]:
         """Return all drop counters, sorted by segment and reason."""

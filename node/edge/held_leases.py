@@ -58,6 +58,8 @@ class _LeaseRenewalState:
     renewed_at: float = -math.inf
     confirmed_at: float = -math.inf
     """When the last renewal that etcd has confirmed began."""
+    first_half: asyncio.Timeout | None = None
+    """Ends half a TTL after the last renewal. Renewals postpone it, so a punctual node needs no ticks."""
 
 
 def lease_ttl_margin_s() -> float:
@@ -81,23 +83,22 @@ def open_store(
     one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
     because the machine is overloaded.
     """
-    store = EtcdStore(
-        endpoints,
-        credentials=credentials,
-        idle_pause_s=config.idle_pause_s,
-        watch_rest_s=partial(watch_rest_s, config),
+    connect = partial(
+        EtcdStore, endpoints, credentials=credentials, watch_rest_s=partial(watch_rest_s, config)
     )
     first, _, third, _ = config.underlay_address.split(".")
     block = f"{first}.0.{third}"  # the stores lie there also for the hosts in 127.1.K.0/24
     if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
+        # The kernel closes the connection to a local etcd that ends. But a member can also lose its leader.
+        pause_s = config.idle_pause_s if len(endpoints) == 1 else 0.0
         return StallTolerantLeaseStore(
-            store,
+            connect(idle_pause_s=pause_s),
             endpoints,
             config.directory / FOLDER,
             lambda: os.getppid() == supervisor,
-            config.idle_pause_s,
+            pause_s,
         )
-    return store
+    return connect()
 
 
 class StallTolerantLeaseStore(StoreWrapper):
@@ -143,6 +144,8 @@ class StallTolerantLeaseStore(StoreWrapper):
         if now - held.renewed_at >= held.ttl_s:  # if the node was paused, the supervisor has revoked it
             held.confirmed_at = -math.inf
         held.ticks, held.renewed_at = 0, now
+        if held.first_half is not None and not held.first_half.expired():
+            held.first_half.reschedule(now + held.ttl_s / 2)
         if now - held.confirmed_at < self._pause_s:
             return None
         held.renewals += 1
@@ -162,10 +165,12 @@ class StallTolerantLeaseStore(StoreWrapper):
     async def _revoke_when_expired(self, note: LeaseRevocationInfo, held: _LeaseRenewalState) -> None:
         now = asyncio.get_running_loop().time
         while held.ticks < TICKS:
-            if self._pause_s and (left_s := held.renewed_at + note.ttl_s / 2 - now()) > 0 and not held.ticks:
-                renewed_at = held.renewed_at
-                await asyncio.sleep(left_s)  # one wake-up for the first half of the ticks
-                if held.renewed_at == renewed_at and not held.renewals:
+            if not held.ticks and (half_at := held.renewed_at + note.ttl_s / 2) > now():
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout_at(half_at) as held.first_half:
+                        await asyncio.Event().wait()
+                held.first_half = None
+                if held.renewed_at + note.ttl_s / 2 <= now() and not held.renewals:
                     held.ticks = TICKS // 2
                 continue
             await asyncio.sleep(note.ttl_s / TICKS)

@@ -156,7 +156,7 @@ async def serve(
             telemetry.emit("node.ready", pid=os.getpid())
             ready()
             # Otherwise only a signal ends it.
-            await wait_for_address_change(config.listens_at, store, config.idle_pause_s)
+            await wait_for_address_change(config.listens_at, store)
             telemetry.emit("node.moved", was=config.underlay_address)
             reason = f"{config.listens_at} is no address of this machine any more: start it again"
             print(f"host {config.name} ends: {reason}", file=sys.stderr)  # noqa: T201

@@ -56,8 +56,6 @@ class SwarmBackgroundWorkRunner:
     rng: random.Random
     failed: Callable[[str, BaseException], None]
     """Called with (task name, exception) when a task crashes."""
-    idle_pause: Callable[[], Awaitable[None]]
-    """Waits before each round of probes, if the node saves CPU time."""
     store_round_trip_s: Callable[[], float] = lambda: 0.0
     _following: TaskScope | None = None
     _tasks: TaskScope | None = None
@@ -97,7 +95,7 @@ class SwarmBackgroundWorkRunner:
             partial(membership.renew_lease, lease_s, clock, self.telemetry), "lease", clock
         )
         tasks.start_with_restarts(membership.reachability.check_suspects, "suspects", clock)
-        tasks.start(membership.probe_other_members(clock, self.rng, self.idle_pause), "probes")
+        tasks.start(membership.probes.probe_other_members(clock, self.rng), "probes")
 
     async def leave_swarm(self, disconnect_containers: Callable[[], Awaitable[None]]) -> None:
         """Leave the swarm: remove this node's endpoints, then end its membership and clear the cache."""

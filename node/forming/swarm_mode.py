@@ -1,7 +1,7 @@
 """Creates and connects a node's swarm components, and bundles them into one object."""
 
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from shoal.kvstore.optional import OptionalStore
@@ -59,7 +59,6 @@ class SwarmComponents:
     calls: ControlRpcTransport
     failed: Callable[[str, BaseException], None]
     """Called with (task name, exception) when a task crashes."""
-    idle_pause: Callable[[], Awaitable[None]]
     swarm: Swarm = field(init=False)
     services: SwarmServiceComponents = field(init=False)
     formation: SwarmLifecycle = field(init=False)
@@ -99,7 +98,6 @@ class SwarmComponents:
             self.telemetry,
             rng,
             self.failed,
-            self.idle_pause,
             lambda: config.topology.round_trip_to_store_s(config.name) if config.topology else 0.0,
         )
         self.formation = SwarmLifecycle(

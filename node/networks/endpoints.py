@@ -18,7 +18,7 @@ Plugin calls for an endpoint are undone once the mark is gone (node/plugins/comp
 import contextlib
 import random
 from collections import ChainMap
-from collections.abc import Iterable, KeysView, Mapping
+from collections.abc import Callable, Iterable, KeysView, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -91,6 +91,11 @@ class EndpointLifecycle:
         Any other endpoint record of this node is stale and can be deleted.
         """
         return self._compensations.in_use
+
+    @property
+    def unused_listeners(self) -> list[Callable[[], None]]:
+        """Called when an id leaves ``in_use``."""
+        return self._compensations.unused_listeners
 
     @property
     def in_swarm(self) -> bool:

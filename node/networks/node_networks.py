@@ -81,6 +81,11 @@ class NodeLocalNetworkManager:
         await self._lifecycle.create(spec, new)
         return self._own.view.networks[identity]
 
+    def has_unused(self) -> bool:
+        """Return whether an instance of a swarm-scoped network has no endpoint."""
+        view = self._own.view
+        return any(one.swarm_id and not view.network_endpoints(one.id) for one in view.networks.values())
+
     async def remove_unused(self) -> None:
         """Remove this node's instances of swarm-scoped networks, such as macvlan, that no container uses."""
         for network in [record for record in self._own.view.networks.values() if record.swarm_id]:

@@ -2,7 +2,7 @@
 
 A local network is opened and closed in its driver as its record appears and disappears. A swarm network is
 tracked once this node has an endpoint in it: endpoints on live nodes become DNS names and overlay peers, and
-tasks become load balancer back ends. The entries of a dead or unreachable node are removed at once. Every
+tasks become load balancer back ends. The entries of a dead or unreachable node are removed at once. Within a
 second, stale endpoint records of this node and of removed nodes are deleted.
 
 Changes are applied synchronously with the view, so code that waits for a store revision also sees its
@@ -27,6 +27,7 @@ from ..state.view import Changes
 from ..swarm import node_changes
 from ..swarm.address_book import SwarmNameLookup
 from ..swarm.reachability import PeerReachability
+from ..tasks import RoundsOnDemand
 from .endpoints import EndpointLifecycle
 from .lan_names import MacvlanDnsNames
 from .service_directory import ServiceDiscoveryUpdater
@@ -213,11 +214,20 @@ class NetworkStateReconciler:
     # -- left-overs -------------------------------------------------------------------------------
 
     async def sweep_unused_endpoints(self, clock: Clock, telemetry: Telemetry) -> None:
-        """Periodically delete the endpoint records that are no longer in use, until cancelled."""
+        """Delete the endpoint records that are no longer in use, after each change, until cancelled."""
+        rounds = RoundsOnDemand()
+        self._endpoints.unused_listeners.append(rounds.request)
+        for cache in self._caches.values():
+            cache.listeners.append(rounds.request)
+            cache.connection_listeners.append(rounds.request)
         while True:
             await self.release_stale_endpoints(telemetry)
             await self._endpoints.node_networks.remove_unused()
-            await clock.sleep(SWEEP_INTERVAL_S)
+            if self._endpoints.node_networks.has_unused() or any(
+                map(self._left_over_endpoints, self._caches.values())
+            ):
+                rounds.request()
+            await rounds.wait(clock, SWEEP_INTERVAL_S)
 
     async def release_stale_endpoints(self, telemetry: Telemetry) -> None:
         """Delete this node's endpoint records that are no longer in use, and all those of removed nodes."""

@@ -12,6 +12,7 @@ from ..model.times import sortable_timestamp
 from ..state.service_index import ServiceIndex
 from ..state.store_cache import StoreCache
 from ..swarm.membership import Membership
+from ..tasks import RoundsOnDemand
 from .latency import LatencyRecorder
 
 LOOK_S = 1.0
@@ -50,7 +51,7 @@ class MetricsReader:
             ),
             tasks=_task_counts(swarm.view.services, membership.me.id),
             revision=revision,
-            revisions_behind=max(0, membership.newest_announced - revision),
+            revisions_behind=max(0, membership.probes.newest_announced - revision),
             store_connected=swarm.connected,
             members=tuple(sorted(swarm.view.members)),
             faults=self.faults(),
@@ -91,13 +92,16 @@ class DropCountIncreaseDetector:
         self._grown: dict[tuple[str, str], int] = {}
         """The number of the reading at which each (segment, drop name) last grew."""
 
-    def detect_increases(self, metrics: NodeMetrics) -> Iterator[tuple[str, dict[str, object]]]:
+    def detect_increases(
+        self, metrics: NodeMetrics, looks: int = 1
+    ) -> Iterator[tuple[str, dict[str, object]]]:
         """Compare new metrics with the previous metrics, and yield (event name, fields) pairs.
 
-        There is a "drop.grows" event for each drop counter that has increased after a quiet period.
+        There is a "drop.grows" event for each drop counter that has increased after a quiet period. ``looks``
+        is the number of intervals since the previous metrics.
         """
         before, self._last = self._last, metrics
-        self._looks += 1
+        self._looks += looks
         counted = {(drop.segment, drop.name): drop.count for drop in before.drops}
         for drop in metrics.drops:
             key = drop.segment, drop.name
@@ -109,12 +113,11 @@ class DropCountIncreaseDetector:
                 yield "drop.grows", {"drop": drop.name, "network": drop.segment, "count": drop.count}
 
 
-async def report_growing_drop_counters(
-    read: Callable[[], NodeMetrics], clock: Clock, telemetry: Telemetry, idle_pause_s: float
-) -> None:
-    """Poll the metrics forever, and emit an event when a drop counter increases after a quiet period."""
-    comparison = DropCountIncreaseDetector(read())
+async def report_growing_drop_counters(metrics: MetricsReader, telemetry: Telemetry) -> None:
+    """Emit an event when a drop counter increases after a quiet period, until cancelled."""
+    comparison, rounds = DropCountIncreaseDetector(metrics.read()), RoundsOnDemand()
     while True:
-        await clock.sleep(max(LOOK_S, idle_pause_s))
-        for event, fields in comparison.detect_increases(read()):
+        metrics.counters.on_drop = rounds.request
+        looks = await rounds.wait(metrics.clock, LOOK_S)
+        for event, fields in comparison.detect_increases(metrics.read(), looks):
             telemetry.emit(event, **fields)

@@ -34,6 +34,7 @@ class HostOverviewBuilder:
     def read(self, counting: CountingRequest | None = None) -> Overview:
         """Return the node's current containers, networks, services and packet counts for the live page."""
         swarm, membership = self.status.swarm, self.status.membership
+        membership.probes.note_look()
         sent = Counter({LAN: self.host.stack.interfaces[LAN_INTERFACE].sent.packets})
         containers = [
             self._container_overview(container, sent)
@@ -46,10 +47,10 @@ class HostOverviewBuilder:
             address=self.status.config.lan_address.partition("/")[0],
             address6=lan_address6(self.status.config.lan_address),
             has_store=swarm.connected or not swarm.is_present,
-            is_behind=swarm.is_present and membership.newest_announced > swarm.view.revision,
+            is_behind=swarm.is_present and membership.probes.newest_announced > swarm.view.revision,
             silent_peers=tuple(
                 name
-                for name, health in membership.health.items()
+                for name, health in membership.probes.health.items()
                 if health.failures and name in swarm.view.members
             ),
             containers=tuple(

@@ -33,7 +33,8 @@ from ..networks.port_mapper import PortMapper
 from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..state import keys
 from ..state.store_cache import StoreCache
-from ..swarm.membership import MemberHealth, Membership
+from ..swarm.membership import Membership
+from ..swarm.probes import MemberHealth
 from ..swarm.reachability import PeerReachability
 from .balancing import back_end_addresses
 from .balancing import balancer_table_rows as balancing_rows
@@ -91,6 +92,10 @@ class NodeStatusReader:
             return status
         return _add_swarm_status(status, self.swarm, self.membership, self.clock.now())
 
+    def note_look_at_probes(self) -> None:
+        """Have the node probe other members soon, because somebody reads their round trips."""
+        self.membership.probes.note_look()
+
     def _port_owner(self, port: HostPort) -> str:
         """Return the name of the container or service to which a port of the real machine is forwarded."""
         container = self.container_records.get(port.container)
@@ -123,7 +128,7 @@ def _add_swarm_status(
     status: NodeStatus, swarm: StoreCache, membership: Membership, now: float
 ) -> NodeStatus:
     seen = [
-        _member_status(member.name, membership.health.get(member.name, MemberHealth()), swarm, now)
+        _member_status(member.name, membership.probes.health.get(member.name, MemberHealth()), swarm, now)
         for member in swarm.view.members.values()
         if member.name != status.name
     ]
@@ -133,7 +138,7 @@ def _add_swarm_status(
         role=membership.record.role,
         revision=swarm.view.revision,
         revision_ago_s=max(0.0, now - swarm.folded_at),
-        newest_announced=membership.newest_announced,
+        newest_announced=membership.probes.newest_announced,
         store_connected=swarm.connected,
         store_since_ago_s=max(0.0, now - swarm.since),
         store_reason=swarm.reason,

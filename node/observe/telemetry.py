@@ -57,7 +57,7 @@ class TelemetryReporter:
         self._state: NodeState | None = None
         self._published = -1
         """The sequence number up to which ``recent`` was published."""
-        self._metrics_due = 0.0
+        self.metrics_due = 0.0
 
     def event_message(self, event: str, fields: Mapping[str, object], at: str) -> MqttMessage:
         """Build the MQTT message for an event such as "container.start".
@@ -103,8 +103,8 @@ class TelemetryReporter:
             self._published = self._sequence
             recent = Recent(node=self._identity.node, events=tuple(self._recent))
             messages.append(self._build_mqtt_message("recent", recent, retain=True))
-        if now >= self._metrics_due:
-            self._metrics_due = now + METRICS_S
+        if now >= self.metrics_due:
+            self.metrics_due = now + METRICS_S
             messages.append(self._build_mqtt_message("metrics", snapshot))
         return messages
 

@@ -20,7 +20,7 @@ Calls to an unreachable plugin are retried. One window is not covered: if this n
 allocated a pool or an address but before the compensation is persisted, the allocation leaks.
 """
 
-from collections.abc import KeysView, Mapping
+from collections.abc import Callable, KeysView, Mapping
 from dataclasses import dataclass
 
 from shoal.kvstore.errors import StoreError
@@ -33,6 +33,7 @@ from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import View
+from ..tasks import RoundsOnDemand
 from .plugin import PluginMethodMissing, PluginRefused, PluginTable
 
 COMPENSATIONS_MAX = 4096
@@ -60,6 +61,7 @@ class PluginUndoLog:
     def __post_init__(self) -> None:
         self._local_cache = self._caches["local"]
         self._in_use: dict[str, None] = {}
+        self.unused_listeners: list[Callable[[], None]] = []
         self._last_unanswered_at: dict[str, float] = {}
         """Time of the last unanswered call, by plugin name."""
         self._in_flight: set[int] = set()
@@ -86,6 +88,8 @@ class PluginUndoLog:
         Once its record has been deleted too, a background task tells the plugins to free its resources.
         """
         self._in_use.pop(owner, None)
+        for listener in self.unused_listeners:
+            listener()
 
     # -- calls ------------------------------------------------------------------------------------
 
@@ -163,9 +167,12 @@ class PluginUndoLog:
 
     async def run_undo_loop(self) -> None:
         """Periodically make the saved undo calls for removed networks and endpoints, until cancelled."""
-        pause = PAUSE_MIN_S
+        pause, rounds = PAUSE_MIN_S, RoundsOnDemand()
+        self._local_cache.listeners.append(rounds.request)
         while True:
-            await self._clock.sleep(pause)
+            if self._local_cache.view.compensations:
+                rounds.request()
+            await rounds.wait(self._clock, pause)
             completed = [
                 await self._send_undo_call(record)
                 for record in self._records_newest_first()

@@ -130,13 +130,13 @@ class NodeControlRpcHandler:
     logs: TaskLogReader
 
     def on_probe(self, sender: str) -> None:
-        self.membership.on_probe(sender)
+        self.membership.probes.on_probe(sender)
 
     def on_revision_announced(self, sender: str, revision: int) -> int:
-        return self.membership.on_revision_announced(sender, revision)
+        return self.membership.probes.on_revision_announced(sender, revision)
 
     async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
-        return await self.membership.reachability.check_for_other_member(sender, suspects)
+        return await self.membership.probes.on_suspects(sender, suspects)
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:
         return self.logs.answer(sender, wanted)

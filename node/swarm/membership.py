@@ -1,4 +1,4 @@
-"""Keeps this node a live member of the swarm, and probes the other members.
+"""Keeps this node a live member of the swarm.
 
 The node renews its lease after each third of the TTL. If the lease has expired, because the node was paused
 or could not reach the store, the node joins again with a new lease.
@@ -8,10 +8,6 @@ node, but it keeps its endpoints and addresses. A node does the same with a memb
 (reachability.py).
 """
 
-import random
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
-
 import msgspec
 
 from shoal.kvstore.errors import LeaseExpired, StoreError, StoreUnavailable, WriteOutcomeUnknown
@@ -19,7 +15,7 @@ from shoal.kvstore.store import Compare, Put, Transaction
 
 from ..config import NodeConfig
 from ..errors import Failed
-from ..interfaces import Clock, ControlRpcTransport, NodeUnreachable, Telemetry
+from ..interfaces import Clock, ControlRpcTransport, Telemetry
 from ..model.host_resources import HostResources
 from ..model.member import FormerNode, Member, NodeRecord
 from ..model.swarm import Dispatcher, SwarmRecord
@@ -29,13 +25,10 @@ from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..topology import SITE_LABEL
+from .probes import MemberProber
 from .reachability import PeerReachability
 from .roll_call import QuorumProber
 
-PROBE_INTERVAL_S = 1.0
-PROBE_TIMEOUT_S = 0.5
-PROBES_AT_ONCE = 3
-"""Members probed per interval, chosen at random, so that load grows linearly with the swarm's size."""
 RETRY_S = 0.2
 LEADERLESS_S = 15.0
 """How long a manager keeps serving requests while the store is unreachable."""
@@ -43,17 +36,6 @@ NO_LEADER = (
     "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too few managers "
     "are online. Make sure more than half of the managers are online."
 )
-
-
-@dataclass(slots=True)
-class MemberHealth:
-    """The results of this node's probes of another member, and the last revision announced to it."""
-
-    round_trip_s: float | None = None
-    answered_at: float | None = None
-    failures: int = 0
-    notified: int = 0
-    """The newest store revision that this node has announced to the member."""
 
 
 class Membership:
@@ -90,14 +72,14 @@ class Membership:
         self.resources = HostResources.from_config(config, architecture)
         self.public_key = b""
         """The key with which other nodes seal secrets for this node."""
-        self.health: dict[str, MemberHealth] = {}
         self.reachability = reachability
-        self.newest_announced = 0
         self.removed = False
         """A manager has removed this node; it can join again when it is restarted."""
         self._cache = cache
-        self._control = control
         self._roll_call = QuorumProber(control, config.name)
+        self.probes = MemberProber(
+            config.name, cache, control, reachability, self._roll_call, rests=config.idle_pause_s > 0
+        )
         self.lease = 0
         """The lease under which this node is a member; 0 if it has none."""
         self._lease_s = 0.0
@@ -111,8 +93,8 @@ class Membership:
         self.record = self._initial_record = record
         data_port = data_port or self.me.data_port
         self.me = msgspec.structs.replace(self.me, id=record.id, started=started, data_port=data_port)
-        self.health.clear()
-        self.newest_announced, self.removed = 0, False
+        self.probes.reset()
+        self.removed = False
 
     @property
     def is_manager(self) -> bool:
@@ -247,75 +229,10 @@ class Membership:
         for change in changes:
             after = change.after
             if after is None:
-                match change.before:
-                    case Member(name=name):
-                        self.health.pop(name, None)
-                        self._roll_call.forget_member(name)
-                    case NodeRecord(name=self.me.name):
-                        self.removed = True
+                if type(change.before) is NodeRecord and change.before.name == self.me.name:
+                    self.removed = True
             elif type(after) is NodeRecord and after.name == self.me.name:
                 self.record = after
-
-    async def probe_other_members(
-        self, clock: Clock, rng: random.Random, idle_pause: Callable[[], Awaitable[None]]
-    ) -> None:
-        """Periodically probe a few random members, and announce new revisions to them, until cancelled."""
-        while True:
-            await idle_pause()
-            await clock.sleep(PROBE_INTERVAL_S)
-            for other in self._choose_members_to_probe(rng):
-                health = self.health.setdefault(other.name, MemberHealth())
-                try:
-                    await self._probe_member(other, health, clock)
-                except NodeUnreachable:
-                    health.failures += 1
-                    health.round_trip_s = None
-                    self.reachability.suspect(other.name)
-                else:
-                    self.reachability.record_answer(other.name)
-                if self.is_member_alive(other.name):
-                    self._roll_call.record_probe(other, answered=not health.failures)
-
-    def _choose_members_to_probe(self, rng: random.Random) -> list[Member]:
-        members = list(self._cache.view.members.values())
-        drawn = rng.sample(members, min(PROBES_AT_ONCE + 1, len(members)))
-        return [member for member in drawn if member.name != self.me.name][:PROBES_AT_ONCE]
-
-    async def _probe_member(self, other: Member, health: MemberHealth, clock: Clock) -> None:
-        """Check that another swarm member answers an RPC, and record the round-trip time in ``health``.
-
-        If this node has committed a store revision that it has not yet announced to the member, it sends that
-        announcement in place of a plain health check.
-        """
-        address, sender = other.control_address, self.me.name
-        if (committed := self._cache.committed) > health.notified:
-            begun = clock.now()
-            await self._control.announce_revision(
-                address, sender=sender, revision=committed, timeout_s=PROBE_TIMEOUT_S
-            )
-            health.round_trip_s = clock.now() - begun
-            health.notified = committed
-        else:
-            health.round_trip_s = await self._control.measure_round_trip(
-                address, sender=sender, timeout_s=PROBE_TIMEOUT_S
-            )
-        health.failures = 0
-        health.answered_at = clock.now()
-
-    def on_probe(self, sender: str) -> None:
-        """Handle a probe from another member."""
-        if self.is_member_alive(sender):
-            self.health.setdefault(sender, MemberHealth())
-
-    def on_revision_announced(self, sender: str, revision: int) -> int:
-        """Handle a message in which another node announces that it has committed a store revision.
-
-        Return the revision that this node's own view of the store has reached.
-        """
-        if self.is_member_alive(sender):  # ignore unknown senders, so that the table stays bounded
-            self.health.setdefault(sender, MemberHealth())
-            self.newest_announced = max(self.newest_announced, revision)
-        return self._cache.view.revision
 
 
 def lease_ttl_s(swarm: SwarmRecord | None, default_s: float) -> float:

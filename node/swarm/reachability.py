@@ -13,6 +13,7 @@ member's lease would show whether it lives. The timeout also grows with the mach
 """
 
 import asyncio
+import itertools
 import random
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
@@ -35,6 +36,17 @@ SUSPECTS_MAX = 256
 """The most members that one round checks."""
 RETRIES = 3
 """The unreachable members that a round checks. Once one is back, the next round checks them all."""
+CALLS_AT_ONCE = 16
+"""The most checks in flight, because each may need a TLS handshake."""
+FULL_SPEED_MEMBERS_MAX = 50
+
+
+def slowdown(members: int) -> int:
+    """Return the factor by which a large swarm makes fewer calls to random members.
+
+    Those calls need new connections, and all hosts share one machine. Direct checks never slow down.
+    """
+    return max(1, round((members / FULL_SPEED_MEMBERS_MAX) ** 2))
 
 
 class NoAnswer(Enum):
@@ -65,6 +77,7 @@ class PeerReachability:
         """For each member that was reached indirectly, the member through which that worked."""
         self._has_suspects = asyncio.Event()
         self._is_healing = False
+        self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
         cache.listeners.append(self._forget_departed_members)
 
     def usable_member(self, name: str) -> Member | None:
@@ -108,16 +121,20 @@ class PeerReachability:
         """Check the suspects in rounds, until cancelled."""
         await self._has_suspects.wait()
         rng = random.Random(self._node)  # draws from the node's rng would change the ids that a seed gives
-        while True:
+        for number in itertools.count(1):
             next_round_at = self._clock.now() + rng.uniform(*ROUND_S)
-            await self._check_once(rng)
+            await self._check_once(rng, is_full=number % slowdown(len(self._cache.view.members)) == 0)
             await self._clock.sleep(max(0.0, next_round_at - self._clock.now()))
             if not self._misses:
                 self._has_suspects.clear()
                 await self._has_suspects.wait()
 
-    async def _check_once(self, rng: random.Random) -> None:
-        retries = _sample(rng, self.unreachable, SUSPECTS_MAX if self._is_healing else RETRIES)
+    async def _check_once(self, rng: random.Random, *, is_full: bool) -> None:
+        """Check the suspects. A full round also retries unreachable members, and asks random relays."""
+        is_full = is_full or self._is_healing
+        retries = (
+            sample(rng, self.unreachable, SUSPECTS_MAX if self._is_healing else RETRIES) if is_full else []
+        )
         self._is_healing = False
         suspects = [*retries, *(name for name in self._misses if name not in self.unreachable)]
         if not (missing := await self._check_directly(suspects[:SUSPECTS_MAX])):
@@ -126,9 +143,9 @@ class PeerReachability:
             name for name in self._cache.view.members if name not in self._misses and name != self._node
         ]
         proven = {self._last_relay.get(name) for name in missing}
-        relays = list(
-            dict.fromkeys([*(name for name in trusted if name in proven), *_sample(rng, trusted, RELAYS)])
-        )
+        is_last_chance = any(self._misses.get(name) == MISSES_MAX - 1 for name in missing)
+        drawn = sample(rng, trusted, RELAYS) if is_full or is_last_chance else []
+        relays = list(dict.fromkeys([*(name for name in trusted if name in proven), *drawn]))
         answers = await asyncio.gather(*(self._ask(relay, missing) for relay in relays))
         for relay, answer in zip(relays, answers, strict=True):
             if not isinstance(answer, NoAnswer):
@@ -147,7 +164,7 @@ class PeerReachability:
         """Check the unreachable members now, without waiting for the next round."""
         await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
 
-    async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+    async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> list[str]:
         """Check another member's suspects, and return those that this node does not reach either."""
         self.record_answer(sender)
         members = self._cache.view.members
@@ -157,8 +174,16 @@ class PeerReachability:
 
     async def _check_directly(self, names: Sequence[str]) -> list[str]:
         """Call members at the same time, and return those that have certainly missed the call."""
-        answers = await asyncio.gather(*(self._ask(name, ()) for name in names))
+        answers = await asyncio.gather(*(self._ask_in_turn(name) for name in names))
         return [name for name, answer in zip(names, answers, strict=True) if answer is NoAnswer.MISS]
+
+    async def _ask_in_turn(self, name: str) -> Sequence[str] | NoAnswer:
+        if not self._cache.connected:  # timeouts count then, and must not add up
+            return await self._ask(name, ())
+        was_suspect = name in self._misses
+        async with self._calls:
+            has_called_meanwhile = was_suspect and name not in self._misses
+            return () if has_called_meanwhile else await self._ask(name, ())
 
     async def _ask(self, name: str, suspects: Sequence[str]) -> Sequence[str] | NoAnswer:
         """Call a member, record whether it answers, and return the ``suspects`` that it does not reach."""
@@ -177,6 +202,7 @@ class PeerReachability:
         return answer
 
 
-def _sample(rng: random.Random, names: Iterable[str], count: int) -> list[str]:
+def sample(rng: random.Random, names: Iterable[str], count: int) -> list[str]:
+    """Return ``count`` of the names at random, or all if they are fewer."""
     listed = list(names)
     return rng.sample(listed, min(count, len(listed)))

@@ -43,6 +43,10 @@ class QuorumProber:
         else:
             self._silent_since.setdefault(member.name, asyncio.get_running_loop().time())
 
+    def has_answered(self, member: Member) -> bool:
+        """Return whether a member has answered since its last start."""
+        return self._answered.get(member.name) == member
+
     def forget_member(self, name: str) -> None:
         """Discard the health probe results of a swarm member whose lease has ended."""
         self._answered.pop(name, None)
@@ -67,7 +71,7 @@ class QuorumProber:
                 )
             except NodeUnreachable as error:
                 # The connection to a member that has just restarted may still be in its back-off.
-                if not isinstance(error, ConnectionRefused) or self._answered.get(other.name) != other:
+                if not isinstance(error, ConnectionRefused) or not self.has_answered(other):
                     return
                 absent.add(other.name)
             else:

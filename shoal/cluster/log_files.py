@@ -22,7 +22,7 @@ from shoal.node.keeper.clocks import kernel_supports_clock_faults as is_guest_ke
 
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""
-POLL_S = 15.0 if is_guest_kernel() else 1.0  # a guest's system calls are costly
+POLL_S = 15.0 if is_guest_kernel() else 5.0  # a guest's system calls are costly
 """The interval between size checks, during which a log can exceed the limit."""
 INHERITED = ("supervisor.log", "broker.log", "*/etcd.log", "*/output.log")
 

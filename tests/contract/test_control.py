@@ -110,7 +110,7 @@ async def test_a_probe_is_heard_and_measured(pair: Pair) -> None:
     pair.answering.serve_control_calls(answers)
     round_trip_s = await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=TIMEOUT_S)
     assert 0 < round_trip_s < TIMEOUT_S
-    assert answers.probes == ["node-1"]
+    assert set(answers.probes) == {"node-1"}
 
 
 async def test_a_check_of_suspects_tells_a_fault_from_a_node_that_is_gone(pair: Pair) -> None:

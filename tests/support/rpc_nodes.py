@@ -56,6 +56,9 @@ class Shown:
     containers: tuple[ContainerRecord, ...] = ()
     switchboard: Switchboard = field(default_factory=lambda: Switchboard(lambda *_: True, Counters()))
 
+    def note_look_at_probes(self) -> None:
+        pass
+
     def read(self) -> NodeStatus:
         return self.node_status
 

@@ -17,7 +17,7 @@ import os
 import select
 import socket
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -36,6 +36,7 @@ from ..sockets.link_state import CarrierProbe
 from ..veth.wire import VethFrameRelay
 from .flow_counts import FastPathFlowReader
 from .heartbeats import PERMISSION_S, HeartbeatResponder
+from .interface_counters import read_interface_counters
 from .pairs import ForwardingRequest
 from .process import connect
 from .statements import ForwardingRequestBuilder
@@ -69,7 +70,9 @@ class FastPathConnection:
         """Whether this kernel lets the fast path apply loss and NAT."""
         self.limit: str = greeting["limit"]
         """Why the fast path cannot carry connections to services and published ports; "" if it can."""
-        self.user, self.network, self._totals = opened
+        self.user, self.network, totals = opened
+        self.totals = socket.socket(fileno=totals)
+        """Reads the counters of the interfaces in the fast path's namespace."""
         self.heartbeats: HeartbeatResponder | None = None
         self.socket = connection
 
@@ -101,20 +104,13 @@ class FastPathConnection:
             )
         return fast_path
 
-    def interface_counters(self) -> Iterator[tuple[str, Sequence[int]]]:
-        """Yield the name and /proc/net/dev row (proc(5)) of each interface in the fast path's namespace."""
-        os.lseek(self._totals, 0, os.SEEK_SET)
-        text = b"".join(iter(lambda: os.read(self._totals, 1 << 16), b""))
-        for line in text.decode().splitlines()[2:]:
-            name, _, row = line.partition(":")
-            yield name.strip(), [int(number) for number in row.split()]
-
     def close(self) -> None:
         """Disconnect from the fast path process, which then removes this node's forwarding entries."""
         self.socket.close()
+        self.totals.close()
         if self.heartbeats is not None:
             self.heartbeats.close()
-        for file in (self.user, self.network, self._totals):
+        for file in (self.user, self.network):
             os.close(file)
 
 
@@ -175,7 +171,9 @@ class FastPathClient:
         """The timeout, set while the response to statement ``_awaited`` is overdue."""
         self._loop = asyncio.get_running_loop()
         self._gathering: asyncio.TimerHandle | None = None
-        self._counting = self._loop.call_later(COUNT_S, self._poll_counters_and_policy)
+        self._counting: asyncio.TimerHandle | None = None
+        self._may_allow_more = False
+        self._fast_path_policy.on_records_changed = self._check_allowlist_soon
         self._fast_path.socket.setblocking(False)
         self._poll = select.poll()
         self._poll.register(self._fast_path.socket, select.POLLIN)
@@ -214,6 +212,7 @@ class FastPathClient:
             statement = self._statements.add_loss_faults(statement, permission)
         statement = self._flows.add_question(statement)
         self._stated, self._asked_at = statement, time.monotonic()
+        self._check_allowlist_soon()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
         except OSError as error:
@@ -311,16 +310,27 @@ class FastPathClient:
 
     # -- counting ---------------------------------------------------------------------------------
 
+    def _check_allowlist_soon(self) -> None:
+        self._may_allow_more = True
+        self._poll_later()
+
+    def _poll_later(self) -> None:
+        if self._counting is None and not self.is_closed:
+            self._counting = self._loop.call_later(COUNT_S, self._poll_counters_and_policy)
+
     def _poll_counters_and_policy(self) -> None:
-        self._counting = self._loop.call_later(COUNT_S, self._poll_counters_and_policy)
+        """Read the counters, and see whether a statement is due. Stop polling while nothing can change."""
+        self._counting = None
+        if self._wires.destinations or self._stated.translations or self._stated.counted_ports is not None:
+            self._poll_later()
         if self._wires.destinations:
             self.count_kernel_forwarded_frames()
         self._flows.withdraw_if_unwanted()
-        # There is no event when another node gets a network, so poll. Containers that only receive need it.
-        if self._wires.ends and self._fast_path_policy.current_allowlist().allows_more_peers_than(
-            self._permitted
-        ):
-            self.schedule_forwarding_request()
+        # Containers that only receive cause no statement when another node gets their network.
+        if self._may_allow_more and self._wires.ends:
+            self._may_allow_more = False
+            if self._fast_path_policy.current_allowlist().allows_more_peers_than(self._permitted):
+                self.schedule_forwarding_request()
         if self._stated.lossy or (
             self._statements.has_connections and self._statements.should_request_idle_times
         ):
@@ -331,13 +341,11 @@ class FastPathClient:
 
         The node never sees these frames, so it compares its own counts with the kernel's interface counters.
         """
-        for name, row in self._fast_path.interface_counters():
-            end = self._wires.ends.get(self._wires.numbers.get(name, 0))
-            if end is None:
+        for index, end in self._wires.ends.items():
+            if (outer := read_interface_counters(self._fast_path.totals, index)) is None:
                 continue
-            sent_bytes, sent, received_bytes, received = row[0], row[1], row[8], row[9]
-            out = _advance_counter(end.interface.sent, sent, sent_bytes)
-            got = _advance_counter(end.interface.received, received, received_bytes)
+            out = _advance_counter(end.interface.sent, outer.received, outer.received_bytes)
+            got = _advance_counter(end.interface.received, outer.sent, outer.sent_bytes)
             self._counters.count_fast_path_frames(*out, got[0])
 
     @property
@@ -360,7 +368,8 @@ class FastPathClient:
         """Disconnect from the fast path, and cancel all timers."""
         if self.is_closed:
             return
-        self._counting.cancel()
+        if self._counting is not None:
+            self._counting.cancel()
         self._cancel_response_timeout()
         if self._gathering is not None:
             self._gathering.cancel()

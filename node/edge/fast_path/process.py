@@ -31,6 +31,7 @@ from shoal.system.machine import timeouts
 
 from ...keeper import messages, user_ids
 from .heartbeats import INTERVAL_S, HeartbeatMonitor
+from .interface_counters import open_counter_socket
 from .pairs import ForwardingRequest, permitted_lossless_entries
 from .rules import ForwardingRuleManager
 from .ways import PermittedWays, permitted_loss_and_nat_entries
@@ -132,7 +133,7 @@ class FastPathController:
             "limit": self._rules.limit,
         }
         with ExitStack() as passed:
-            totals = passed.enter_context(Path("/proc/self/net/dev").open())  # each node needs its own offset
+            totals = passed.enter_context(open_counter_socket())
             descriptors = [*self._namespace_fds, totals.fileno()]
             if self._rules.watchdog is not None:
                 own_end, nodes_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)

@@ -13,10 +13,10 @@ from ...interfaces import Clock
 from ...keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from ..tls.credentials import ReloadingTlsCredentials
 
-CHANNELS_MAX = 128
+CHANNELS_MAX = 32
 """Connections kept open; only connections in use may exceed this number."""
-IDLE_S = 60.0
-"""The next call closes connections that were unused for so long."""
+IDLE_S = 15.0
+"""gRPC ends a connection that was unused for one to two such times. A later call discards its channel."""
 ANSWER_BYTES_MAX = 16 * 1024 * 1024
 """The largest response: enough for the tables of a node with thousands of endpoints."""
 KEEPALIVE_MS = 60_000 if is_guest_kernel() else 10_000
@@ -28,6 +28,7 @@ OPTIONS = (
     # Reconnect to a restarted node within a second; gRPC's default backoff grows to two minutes.
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 1_000),
+    ("grpc.client_idle_timeout_ms", round(IDLE_S * 1000)),
     # A frozen peer, or one whose machine has failed, does not close its connections.
     ("grpc.keepalive_time_ms", KEEPALIVE_MS),
 )

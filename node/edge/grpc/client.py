@@ -179,9 +179,10 @@ class NodeClient:
 
     # -- inspection -------------------------------------------------------------------------------
 
-    async def fetch_status(self) -> NodeStatus:
-        """Return the node's status."""
-        response = await self._call_rpc(self._inspection.Status, inspection_pb2.StatusRequest())
+    async def fetch_status(self, *, with_probes: bool = False) -> NodeStatus:
+        """Return the node's status. ``with_probes`` makes it measure round trips, for the next call."""
+        request = inspection_pb2.StatusRequest(skips_probes=not with_probes)
+        response = await self._call_rpc(self._inspection.Status, request)
         return protobuf_to_struct(NodeStatus, response)
 
     async def fetch_overview(

@@ -44,12 +44,14 @@ class GrpcControlTransport:
         self._diagnosed_at = -LOOKS_APART_S
 
     async def measure_round_trip(self, address: str, *, sender: str, timeout_s: float) -> float:
-        """Ping another node over gRPC, and return the round-trip time in seconds.
-
-        For the first probe of an address, this includes the time to connect.
-        """
+        """Ping another node over gRPC, and return the round-trip time in seconds, without that to connect."""
+        request = node_pb2.ProbeRequest(sender=sender)
+        async with self._channels.borrow_channel(address) as channel:
+            is_connected = channel.get_state() is grpc.ChannelConnectivity.READY
+        if not is_connected:
+            await self._call_peer_rpc(address, "Probe", request, timeout_s)
         began = self.clock.now()
-        await self._call_peer_rpc(address, "Probe", node_pb2.ProbeRequest(sender=sender), timeout_s)
+        await self._call_peer_rpc(address, "Probe", request, timeout_s)
         return self.clock.now() - began
 
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:

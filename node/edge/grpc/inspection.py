@@ -78,6 +78,8 @@ class InspectionService:
         return rpc.OverviewResponse(overview=overview, faults=faults, now=now)
 
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        if not request.skips_probes:
+            self._status.note_look_at_probes()
         status = msgspec.structs.replace(
             self._status.read(), memory_bytes=resident_bytes(), now=self._clock.now()
         )

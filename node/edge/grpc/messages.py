@@ -209,6 +209,7 @@ def _fault_scope_to_protobuf(scope: Scope) -> Any:
         ports=scope.ports,
         hosts=scope.hosts,
         is_on_all_hosts=scope.is_on_all_hosts,
+        is_mutual=scope.is_mutual,
     )
 
 
@@ -229,6 +230,7 @@ def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
         *packets,
         tuple(message.hosts),
         message.is_on_all_hosts,
+        message.is_mutual,
     )
 
 

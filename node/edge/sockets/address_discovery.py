@@ -119,14 +119,16 @@ def discover_node_name(address: str) -> str:
     return name.partition(".")[0]
 
 
-async def wait_for_address_change(address: str, store: Store | None, idle_pause_s: float = 0.0) -> None:
+async def wait_for_address_change(address: str, store: Store | None) -> None:
     """Wait until this machine's IP address is no longer ``address``.
 
     The change counts only once the store is reachable again. Until then, the machine may just be
     disconnected, and could get its old address back.
     """
+    if address.startswith("127."):  # every machine keeps its loopback addresses
+        await asyncio.Event().wait()
     while True:
-        await asyncio.sleep(max(LOOK_S, idle_pause_s))
+        await asyncio.sleep(LOOK_S)
         if store is None or _is_local_address(address):
             continue
         try:

@@ -1,7 +1,7 @@
 """Sends the telemetry of a node to its log, an MQTT broker and Prometheus.
 
-Events go to the log and to the broker. Metrics are read every second for the broker, and whenever Prometheus
-asks.
+Events go to the log and to the broker. Metrics are read when the broker is due to get them, and whenever
+Prometheus asks.
 """
 
 import asyncio
@@ -49,21 +49,22 @@ class TelemetryExporter:
                 agent.metrics.read(), underlay_overruns=underlay.kernel_drop_count, telemetry_lost=lost
             )
 
-        agent.tasks.start(
-            metrics.report_growing_drop_counters(
-                agent.metrics.read, agent.deps.clock, agent.telemetry, agent.config.idle_pause_s
-            ),
-            "watch",
-        )
+        def scrape() -> NodeMetrics | None:
+            agent.membership.probes.note_look()  # for the times of calls
+            return take_snapshot()
+
+        agent.tasks.start(metrics.report_growing_drop_counters(agent.metrics, agent.telemetry), "watch")
         config = agent.config
         if self._mqtt is not None:
             self._mqtt.reporter.set_node_identity(config)
+            for cache in agent.caches.values():
+                cache.listeners.append(self._mqtt.on_records_changed)
             self._publishing = TaskScope(agent.tasks.report_failure).start(
                 self._mqtt.publish_until_stopped(take_snapshot), "mqtt"
             )
         if config.metrics_port:
             password = read_password(config.metrics_password_file)
-            self._metrics = MetricsServer(config.listens_at, config.metrics_port, take_snapshot, password)
+            self._metrics = MetricsServer(config.listens_at, config.metrics_port, scrape, password)
             await self._metrics.start()
 
     async def close(self) -> None:

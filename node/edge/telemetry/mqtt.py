@@ -28,6 +28,7 @@ from .mqtt_client import check_broker_reachable, client
 QUEUE_MAX = 1_000
 """Events that wait for the broker; when the queue is full, new ones are lost."""
 LOOK_S = 1.0
+"""The longest time between a change of the node's state and the next snapshot."""
 SOON_S = 0.1
 """Time between an event and the next snapshot, so that many events in a row cause only one."""
 ANSWER_S = 2.0
@@ -61,7 +62,13 @@ class MqttTelemetryPublisher:
         self.reporter = TelemetryReporter(config, sortable_timestamp(clock.wall()))
         self._queue: deque[MqttMessage] = deque()
         self._updated = asyncio.Event()
-        self._end_at = math.inf
+        self._end_at = self._look_at = math.inf
+
+    def on_records_changed(self, _changes: object) -> None:
+        """Take a snapshot soon, because the node's state may have changed."""
+        if (soon := self._clock.now() + LOOK_S) < self._look_at:
+            self._look_at = soon
+            self._updated.set()
 
     def emit(self, event: str, **fields: object) -> None:
         message = self.reporter.event_message(event, fields, sortable_timestamp(self._clock.wall()))
@@ -123,29 +130,30 @@ class MqttTelemetryPublisher:
 
     async def _run_publish_loop(self, client: aiomqtt.Client, take: Take) -> None:
         self.reporter.forget_published_state()
-        look_at = self._clock.now()
+        self._look_at = self._clock.now()
         caught_up = True
         while True:
-            if self._clock.now() >= look_at:
-                look_at = self._clock.now() + LOOK_S
+            if self._clock.now() >= self._look_at:
+                self._look_at = self._clock.now() + LOOK_S
                 if (snapshot := take()) is not None:
-                    caught_up = not self._queue
-                    for message in self.reporter.collect_due_messages(
-                        snapshot, self._clock.now(), caught_up=caught_up
-                    ):
+                    caught_up, now = not self._queue, self._clock.now()
+                    messages = self.reporter.collect_due_messages(snapshot, now, caught_up=caught_up)
+                    if caught_up:
+                        self._look_at = self.reporter.metrics_due
+                    for message in messages:
                         await _publish_message(client, message)
             if self._queue and self._clock.now() < self._end_at:
                 await _publish_message(client, self._queue[0])
                 self._queue.popleft()
-                if not self._queue:
-                    look_at = min(look_at, self._clock.now() + (SOON_S if caught_up else 0.0))
+                wait_s = LOOK_S if self._queue else SOON_S if caught_up else 0.0
+                self._look_at = min(self._look_at, self._clock.now() + wait_s)
             elif self._end_at < math.inf:
                 await _publish_message(
                     client, self.reporter.shutdown_state_message(sortable_timestamp(self._clock.wall()))
                 )
                 return
             else:
-                await self._wait_for_update(look_at - self._clock.now())
+                await self._wait_for_update(self._look_at - self._clock.now())
 
     async def _wait_for_update(self, seconds: float) -> None:
         self._updated.clear()

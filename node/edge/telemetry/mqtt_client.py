@@ -7,6 +7,17 @@ import aiomqtt
 
 from shoal.system.machine import timeouts
 
+CHECKS_PER_KEEPALIVE = 2.5
+"""A broker waits one and a half keepalive intervals (MQTT 3.1.1, 3.1.2.10), so the ping is in time."""
+
+
+class _QuietClient(aiomqtt.Client):
+    """Checks whether a ping is due only as often as the keepalive needs, and not every second."""
+
+    async def _misc_loop(self) -> None:
+        while not self._client.loop_misc():  # noqa: ASYNC110 - paho has no event for it
+            await asyncio.sleep(max(1.0, self._client.keepalive / CHECKS_PER_KEEPALIVE))
+
 
 def client(broker: str, **options: Any) -> aiomqtt.Client:
     """Create an MQTT client for ``broker``, which connects when it is used in ``async with``.
@@ -14,9 +25,9 @@ def client(broker: str, **options: Any) -> aiomqtt.Client:
     Any ``options`` are passed on to aiomqtt.Client.
     """
     if broker.startswith("/"):
-        return aiomqtt.Client(broker, transport="unix", **options)
+        return _QuietClient(broker, transport="unix", **options)
     host, _, port = broker.rpartition(":")
-    return aiomqtt.Client(host, int(port), **options)
+    return _QuietClient(host, int(port), **options)
 
 
 async def check_broker_reachable(broker: str, timeout_s: float) -> None:

@@ -28,8 +28,10 @@ class OverviewResponse(_message.Message):
     def __init__(self, overview: _Optional[bytes] = ..., faults: _Optional[_Iterable[_Union[_chaos_pb2.Fault, _Mapping]]] = ..., now: _Optional[float] = ...) -> None: ...
 
 class StatusRequest(_message.Message):
-    __slots__ = ()
-    def __init__(self) -> None: ...
+    __slots__ = ("skips_probes",)
+    SKIPS_PROBES_FIELD_NUMBER: _ClassVar[int]
+    skips_probes: bool
+    def __init__(self, skips_probes: _Optional[bool] = ...) -> None: ...
 
 class StatusResponse(_message.Message):
     __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes", "fast_path", "fast_path_reason", "site", "links", "delays", "recent_delays")

@@ -351,6 +351,7 @@ def _node_config(number: int, swarm: bool, lan_bits: int) -> NodeConfig:
         role="manager" if number <= 3 else "worker",
         store=(GIVEN,) if swarm else (),
         seed=number,
+        idle_pause_s=0.0,  # probes are cheap here, and seeds and recordings depend on their random draws
     )
 
 

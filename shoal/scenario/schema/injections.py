@@ -70,6 +70,7 @@ def fault_injection_requests(
         for node in nodes:  # see Scope.selects_containers_and_peers
             yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
         return
+    peers_of = {node: set(peers or nodes) for node, peers, _ in ends}
     for node, peers, direction in ends:
         containers = tuple(name for name in step.containers if node in homes.get(name, ()))
         if step.containers and not containers:
@@ -78,7 +79,11 @@ def fault_injection_requests(
         packets = containers, step.to, step.protocols, step.ports
         others = tuple(peer for peer in peers if peer != ETCD)
         planes = _planes_towards(peers, chosen)
-        scope = Scope(others, way, planes, step.networks, *packets, is_on_all_hosts=not node_groups_of(step))
+        is_mutual = bool(others) and all(node in peers_of.get(peer, ()) for peer in others)
+        is_on_all = not node_groups_of(step)
+        scope = Scope(
+            others, way, planes, step.networks, *packets, is_on_all_hosts=is_on_all, is_mutual=is_mutual
+        )
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
 
 

@@ -106,7 +106,7 @@ def test_a_firewall_at_2377_stops_joins_and_probes_but_no_container() -> None:
             "Timeout was reached"
             in (await refusal(world, "node-3", "POST", "/swarm/join", joining(await token(world))))[1]
         )
-        assert world.running_agent("node-1").membership.health["node-2"].failures
+        assert world.running_agent("node-1").membership.probes.health["node-2"].failures
         assert await reaches(world, "node-1", "web-1", there)
 
     play(scenario, swarm=False)

@@ -203,7 +203,7 @@ def test_a_far_host_feels_its_distance_to_etcd_and_stays_a_member() -> None:
         await settle(world, 30)
         assert far.membership.lease == lease
         assert len(members(world, "node-3")) == 4
-        health = far.membership.health["node-1"]
+        health = far.membership.probes.health["node-1"]
         assert (health.failures, health.round_trip_s) == (0, pytest.approx(0.3, abs=0.01))
 
     play(scenario, nodes=4, topology=two_sites({"delay_s": 0.15}))
@@ -223,7 +223,7 @@ def test_changed_links_apply_to_packets_calls_and_etcd() -> None:
         assert await round_trip_s(world, 1, addresses[3]) == pytest.approx(0.3, abs=WIRE_S)
         assert not await send_datagrams(world, 1, 3, 1, 0, size=1200)
         far, near = world.running_agent("node-3"), world.running_agent("node-1")
-        assert far.membership.health["node-1"].round_trip_s == pytest.approx(0.3, abs=0.01)
+        assert far.membership.probes.health["node-1"].round_trip_s == pytest.approx(0.3, abs=0.01)
         assert far.overview.read().topology == changed
         begun = world.clock.now()
         await far.swarm_cache.store.get("/absent")

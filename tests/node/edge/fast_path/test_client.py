@@ -33,7 +33,7 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
     lost: list[str] = []
 
     async def scenario() -> None:
-        files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
+        files = [*(os.open(os.devnull, os.O_RDONLY) for _ in range(2)), socket.socket().detach()]
         connection = FastPathConnection(near, GREETING, files)
         direct = FastPathClient(connection, policy, wires, Counters(), lost.append, IDLE_METER)
         for _ in range(2000):  # as when connections come and go; far more than the socket holds
@@ -67,7 +67,7 @@ def test_only_a_new_pair_waits_for_the_rest_after_a_response(
     wires = SimpleNamespace(ends={}, destinations={}, noticed=None)
 
     async def scenario() -> None:
-        files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
+        files = [*(os.open(os.devnull, os.O_RDONLY) for _ in range(2)), socket.socket().detach()]
         connection = FastPathConnection(near, GREETING, files)
         direct = FastPathClient(connection, policy, wires, Counters(), Mock(), IDLE_METER)
         direct.send_forwarding_request_now()
