@@ -1,13 +1,14 @@
 """How EtcdStore puts batches together from what a real etcd sends."""
 
 import asyncio
+import random
 from collections.abc import AsyncIterator
 
 import pytest
 
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.kvstore.etcd import EtcdStore
-from shoal.kvstore.store import VALUE_BYTES_MAX, Put, Transaction
+from shoal.kvstore.store import VALUE_BYTES_MAX, Delete, Put, Transaction
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -54,3 +55,30 @@ async def test_a_long_history_arrives_in_order(store: EtcdStore) -> None:
 def test_an_endpoint_is_a_host_and_a_port(endpoints: list[str]) -> None:
     with pytest.raises(ValueError, match="endpoint"):
         EtcdStore(endpoints)
+
+
+async def test_a_resting_watch_misses_nothing(store: EtcdStore, shared_etcd: EtcdProcess) -> None:
+    paced = EtcdStore([shared_etcd.member.client_endpoint], TIMEOUT_S, watch_rest_s=lambda: 3600.0)
+    rng, copy, sizes = random.Random(1), {}, []
+
+    async def follow(batches, revision: int) -> None:
+        async for batch in batches:
+            sizes.append(len(batch.events))
+            for event in batch.events:
+                copy[event.key] = event.item
+            if batch.revision >= revision:
+                return
+
+    first = (await store.commit(Transaction(operations=(Put("flood/0", b""),)))).revision
+    async with asyncio.timeout(TIMEOUT_S), paced.watch("flood/", first + 1) as batches:
+        following = asyncio.create_task(follow(batches, first + 301))
+        for number in range(300):
+            key = f"flood/{rng.randrange(20)}"
+            is_deletion = rng.random() < 0.3 and await store.get(key)
+            await store.commit(Transaction((), (Delete(key) if is_deletion else Put(key, b"%d" % number),)))
+        await paced.commit(Transaction(operations=(Put("flood/0", b"its own write ends the rest"),)))
+        await following
+    await paced.close()
+    assert [item for _, item in sorted(copy.items()) if item] == list((await store.list("flood/")).items)
+    assert len(sizes) < 100
+    assert max(sizes) > 20

@@ -228,9 +228,10 @@ class LiveClusterSupervisor:
         """
         step = os.read(reader, 1)
         self.starts.end_turn(entry)
+        has_forked = len(self.starts) > 0
         self._fork_due_agents()
         if step == JOINED:
-            if self.starts and len(self.starts) % NODES_PER_SAVE == 0:
+            if has_forked and len(self.starts) % NODES_PER_SAVE == 0:
                 self.is_record_saved = False
             return
         self.selector.unregister(reader)
