@@ -119,6 +119,7 @@ def run(
     """Run the node until a signal stops it. Return the exit code: 0, or 1 with the reason on stderr."""
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     syscalls.make_malloc_keep_freed_memory()
+    syscalls.limit_malloc_to_one_arena()
     os.umask(0o077)  # only the node's user can use its sockets and files
     try:
         config.directory.mkdir(parents=True, exist_ok=True)

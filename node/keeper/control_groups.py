@@ -2,7 +2,7 @@
 
 Each row below shows a cgroup, below its parent, and its origin or purpose:
 
-    shoal-keeper-N.scope     made by systemd-run with Delegate=yes (node/edge/keeper_client/start.py)
+    shoal-keeper-N.scope     made by systemd with Delegate=yes (node/edge/keeper_client/scopes.py)
       |-- keeper             the keeper: a group with limited children has no processes of its own
       `-- CONTAINER ...      made by crun, with the container's limits
 

@@ -7,6 +7,7 @@ Sources: crun(1); for the special role of PID 1, pid_namespaces(7).
 """
 
 import contextlib
+import functools
 import json
 import os
 import shutil
@@ -52,7 +53,7 @@ class ContainerProcessManager:
     def __init__(self, notify: Callable[[dict[str, Any]], None]) -> None:
         self._notify = notify
         self.id_watcher = MissingIdWatcher(notify)
-        self._crun = copy_to_sealed_memfd("crun")
+        self._crun = f"/proc/{os.getpid()}/fd/{copy_to_sealed_memfd('crun')}"
         manager = "cgroupfs" if control_groups.available_controllers() else "disabled"
         self._cgroup_flag = f"--cgroup-manager={manager}"
         self._starting: dict[int, PendingProgramStart] = {}
@@ -263,17 +264,18 @@ class ContainerProcessManager:
         self._left_groups = {name for name in self._left_groups if not control_groups.remove(name)}
 
 
-def copy_to_sealed_memfd(program: str) -> str:
-    """Copy an executable into a sealed memfd, which nobody can modify; return the copy's path.
+@functools.cache
+def copy_to_sealed_memfd(program: str) -> int:
+    """Copy an executable into a sealed memfd, which nobody can modify; return its file descriptor.
 
     For security, crun insists on running from such a copy. Providing it saves crun from copying itself at
-    each start.
+    each start. Forked keepers share one.
     """
     copy = syscalls.memfd_create(program)
     with open(shutil.which(program) or program, "rb") as original, open(copy, "wb", closefd=False) as file:
         shutil.copyfileobj(original, file)
     syscalls.seal_memfd(copy)
-    return f"/proc/{os.getpid()}/fd/{copy}"
+    return copy
 
 
 def _receive_pty_master(listener: socket.socket) -> list[int]:

@@ -76,7 +76,7 @@ def test_a_keeper_that_starts_too_late_is_refused_and_not_replaced_by_stubs(tmp_
     monkeypatch.setenv(timeouts.VARIABLE, "0.001")
     monkeypatch.setattr(timeouts, "listeners", [(told := []).append])
     monkeypatch.setattr(keeper_start.shutil, "which", str)
-    monkeypatch.setattr(keeper_start, "_keeper_command_line", lambda *_: [sys.executable, "-c", "input()"])
+    monkeypatch.setattr(keeper_start, "python_command", lambda *_: [sys.executable, "-c", "input()"])
     with pytest.raises(TimedOut) as late:
         asyncio.run(runtime.unavailable_error(catalogue.find_built_in_image("alpine"), ()))
     assert error_response(late.value).status == 504

@@ -3,6 +3,8 @@
 Normally the keeper creates its namespaces itself. Where that is forbidden, as on Ubuntu 24.04, crun creates
 them and starts the keeper inside.
 
+A keeper is forked by the cluster's fork server if there is one, and is otherwise a new interpreter.
+
 Missing system features are detected by trying. The first step that fails determines the error message.
 """
 
@@ -13,7 +15,6 @@ import os
 import shutil
 import socket
 import sys
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -25,12 +26,13 @@ from shoal.system.linux.root_advice import change_kernel
 from shoal.system.machine import timeouts, xdg
 
 from ...errors import TimedOut, Unavailable
-from ...keeper import user_ids
-from ...keeper.control_groups import PLACE, UNIT
+from ...keeper import fork_server, messages, user_ids
 from ...keeper.user_ids import ContainerIdMaps
+from . import scopes
 lazy from ..fast_path.client import FastPathConnection
 
 GREETING_BYTES_MAX = 65_536
+NOT_IN_TIME = f"the keeper has not started in time: {timeouts.REMEDY}"
 
 _PROGRAM = """\
 import sys
@@ -54,7 +56,8 @@ class KeeperStartFailure:
 
 def is_keeper_command_for_node(directory: Path, arguments: Sequence[str]) -> bool:
     """Whether a process with these arguments is the keeper of the node with this directory."""
-    return _PROGRAM in arguments and str(directory) in arguments
+    is_forked = [*arguments[:2]] == [fork_server.TITLE, str(directory)]
+    return is_forked or (_PROGRAM in arguments and str(directory) in arguments)
 
 
 def explain_keeper_start_failure(failure: KeeperStartFailure, kernel: Path, crun_error: str = "") -> str:
@@ -123,32 +126,42 @@ async def _start_without_crun(
     ``place`` has the id maps for new namespaces, or identifies the fast path's namespaces to join. The keeper
     inherits the file descriptors ``files``.
     """
-    return await _launch_in_systemd_scope(
-        _keeper_command_line(directory, json.dumps(place)), directory, files
-    )
+    if (forked := await _fork_keeper(directory, place, files)) is not None:
+        return forked
+    command = python_command(_PROGRAM, str(directory), json.dumps(place))
+    return await _launch_in_systemd_scope(command, directory, files)
 
 
-def expected_cgroup_controllers() -> Sequence[str]:
-    """Predict which cgroup controllers will be available to containers, without starting a keeper."""
-    user = os.geteuid()
-    group = f"/user.slice/user-{user}.slice/user@{user}.service" if user else ""
-    return (
-        user_ids.read_system_file(Path(f"{PLACE}{group}/cgroup.controllers")).split()
-        if _systemd_scope_prefix()
-        else ()
-    )
+async def _fork_keeper(
+    directory: Path, place: Mapping[str, Any], files: Sequence[int]
+) -> socket.socket | KeeperStartFailure | None:
+    """Have the cluster's fork server start a keeper; return its socket, or its error report.
 
-
-def _systemd_scope_prefix() -> Sequence[str]:
-    """Return the systemd-run prefix that gives a command a delegated cgroup; empty without systemd."""
-    user = os.geteuid()
-    manager = f"/run/user/{user}/systemd/private" if user else "/run/systemd/private"
-    if not (os.path.exists(f"{PLACE}/cgroup.controllers") and os.path.exists(manager)):
-        return ()
-    unit = f"--unit={UNIT}{time.monotonic_ns():x}"
-    about = "--description=Containers of an emulated Docker host"
-    options = ("--scope", "--quiet", "--collect", unit, about, "--property=Delegate=yes")
-    return ("systemd-run", *(("--user",) if user else ()), *options, "--")
+    Returns None if there is no server, or if its child cannot get a cgroup. Raises TimedOut.
+    """
+    loop = asyncio.get_running_loop()
+    with contextlib.ExitStack() as unless_used:
+        kind = socket.SOCK_SEQPACKET | socket.SOCK_NONBLOCK
+        ours = unless_used.enter_context(socket.socket(socket.AF_UNIX, kind))
+        try:
+            ours.connect(str(directory.parent / fork_server.SOCKET))
+            async with timeouts.timeout(what="the keeper"):
+                if not (child := await loop.sock_recv(ours, GREETING_BYTES_MAX)):
+                    return None
+                pid = json.loads(child)["pid"]
+                if scopes.has_systemd() and not await scopes.move_to_new_scope(pid, keeper_environment()):
+                    return None
+                with (directory / "keeper.log").open("wb") as log:
+                    messages.send(ours, {"directory": str(directory), "place": place}, [log.fileno(), *files])
+                failure = await _receive_greeting(ours, directory)
+        except TimeoutError:
+            raise TimedOut(NOT_IN_TIME) from None
+        except OSError:
+            return None
+        if failure is not None:
+            return failure if failure.step else None  # without a step, the fork itself may be the cause
+        unless_used.pop_all()
+        return ours
 
 
 async def _start_by_crun(directory: Path, ids: ContainerIdMaps) -> socket.socket | KeeperStartFailure:
@@ -157,7 +170,7 @@ async def _start_by_crun(directory: Path, ids: ContainerIdMaps) -> socket.socket
         command = await asyncio.to_thread(
             crun.command_as_root,
             bundle,
-            _keeper_command_line(directory, ""),
+            python_command(_PROGRAM, str(directory), ""),
             ids.uid_and_gid_maps,
             os.environ,
             detach=True,
@@ -173,9 +186,15 @@ def _last_logged_error(directory: Path) -> str:
     return crun.error_message((directory / "keeper.log").read_bytes())
 
 
-def _keeper_command_line(directory: Path, place: str) -> list[str]:
+def python_command(program: str, *arguments: str) -> list[str]:
+    """Return the command line of a bare interpreter. The program gets Shoal's place, then ``arguments``."""
     root = str(Path(__file__).parents[4])  # the folder that holds the package shoal
-    return [sys.executable, "-S", "-E", "-P", "-c", _PROGRAM, root, str(directory), place]
+    return [sys.executable, "-S", "-E", "-P", "-c", program, root, *arguments]
+
+
+def keeper_environment() -> dict[str, str]:
+    """Return the environment in which a keeper runs."""
+    return {**os.environ, "XDG_RUNTIME_DIR": str(xdg.runtime_directory())}
 
 
 async def _launch_in_systemd_scope(
@@ -185,8 +204,8 @@ async def _launch_in_systemd_scope(
 
     Without systemd, or if it refuses, the command runs directly. Returns the keeper's socket or error report.
     """
-    if scope := _systemd_scope_prefix():
-        result = await _launch_keeper([*scope, *command], directory, files)
+    if scopes.has_systemd():
+        result = await _launch_keeper(scopes.command_in_new_scope(command), directory, files)
         if isinstance(result, socket.socket) or result.step:
             return result  # otherwise systemd itself has refused
     return await _launch_keeper(command, directory, files)
@@ -209,21 +228,28 @@ async def _launch_keeper(
             stdout=log,
             stderr=log,
             pass_fds=files,
-            env={**os.environ, "XDG_RUNTIME_DIR": str(xdg.runtime_directory())},
+            env=keeper_environment(),
         )
-    reply: dict[str, Any]
     try:
         async with timeouts.timeout(what="the keeper"):
-            greeting = await asyncio.get_running_loop().sock_recv(ours, GREETING_BYTES_MAX)
-            reply = json.loads(greeting) if greeting else {"error": _last_logged_error(directory)}
+            failure = await _receive_greeting(ours, directory)
             await process.wait()
     except TimeoutError:
         ours.close()
         with contextlib.suppress(ProcessLookupError):
             process.kill()
         await process.wait()
-        raise TimedOut(f"the keeper has not started in time: {timeouts.REMEDY}") from None
-    if "error" not in reply:
+        raise TimedOut(NOT_IN_TIME) from None
+    if failure is None:
         return ours
     ours.close()
+    return failure
+
+
+async def _receive_greeting(connection: socket.socket, directory: Path) -> KeeperStartFailure | None:
+    """Wait until a keeper has started; return its error report if it could not."""
+    greeting = await asyncio.get_running_loop().sock_recv(connection, GREETING_BYTES_MAX)
+    reply: dict[str, Any] = json.loads(greeting) if greeting else {"error": _last_logged_error(directory)}
+    if "error" not in reply:
+        return None
     return KeeperStartFailure(reply.get("step", ""), reply.get("errno", 0), reply["error"])

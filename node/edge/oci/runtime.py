@@ -43,7 +43,7 @@ from ...stack.sandbox import Sandbox
 from ...tasks import start_task
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
-from ..keeper_client.start import expected_cgroup_controllers
+from ..keeper_client.scopes import expected_cgroup_controllers
 from ..keeper_client.traffic import read_fast_path_status, start_keeper
 from ..netns.host_admins import HostNetworkAdmins
 from ..netns.host_network import HostNetworkModeSandbox

@@ -7,6 +7,7 @@ from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdProcess
 from shoal.cluster.live.fast_path import start_fast_path_process
 from shoal.cluster.live.forked_child import ForkedChild
+from shoal.cluster.live.keeper_server import start_keeper_server
 from shoal.cluster.live.operator_ports import OperatorPorts
 from shoal.cluster.live.restarts import ChildRestarter, Starters
 from shoal.cluster.live.store_members import EtcdMemberSupervisor
@@ -32,6 +33,7 @@ class ClusterServices:
         self.operator_ports = OperatorPorts(cluster, selector)
         self.log_rotation = ForkedChild(lambda: start_log_rotation(cluster.directory, prepare_child))
         self.fast_path = ForkedChild(self._fork_fast_path)
+        self.keeper_server = ForkedChild(lambda: start_keeper_server(cluster.directory))
         self._restarter = ChildRestarter()
 
     @property
@@ -69,12 +71,14 @@ class ClusterServices:
         if self.broker is not None:
             self.broker.kill()
         self.fast_path.kill()
+        self.keeper_server.kill()
         self.log_rotation.kill()
 
     def _other_ended_children(self) -> Starters:
         children: dict[str, BrokerProcess | ForkedChild | None] = {
             "the broker": self.broker,
             "the fast path": self.fast_path,
+            "the fork server of the keepers": self.keeper_server,
             "the rotation of logs": self.log_rotation,
         }
         ended = {name: child.start for name, child in children.items() if child and child.has_ended()}

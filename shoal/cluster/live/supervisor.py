@@ -45,6 +45,7 @@ from shoal.node.config import LanNeighborAddresses
 from shoal.node.topology import Topology
 from shoal.system.decoding import prepared
 from shoal.system.linux.syscalls import pidfd_open
+from shoal.system.machine import shared_heap
 from shoal.system.versions.code_digest import code_digest
 lazy from shoal.cluster.authority import create_credentials, sync_credentials
 lazy from shoal.cluster.live.address_move import complete_move
@@ -111,14 +112,16 @@ class LiveClusterSupervisor:
         elif cluster.etcd_program is None:
             keep_downloaded_etcd(cluster)
         self.services.swarm_stores.resume()
-        import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
+        import shoal.cluster.live.node_code  # noqa: F401 - imported once, before the nodes are forked
 
         if cluster.code is None:
             cluster.code = code_digest()  # while etcd starts
         sync_credentials(cluster)
+        shared_heap.prepare_for_fork(len(cluster.nodes))
         self.services.fast_path.start()
+        self.services.keeper_server.start()
         asyncio.run(self._wait_for_stores())
-        gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
+        gc.freeze()
         gc.enable()
         if is_resuming:
             end_last_run(cluster, self._close_inherited_descriptors)
@@ -338,6 +341,7 @@ class LiveClusterSupervisor:
         cluster.save_record()
         for entry in cluster.nodes[:count]:
             send_signal(entry.process, signal.SIGHUP)
+        shared_heap.prepare_for_fork(len(cluster.nodes))
         self.starts.add(cluster.nodes[count:])
         self._fork_due_agents()
         self._save_and_announce_cluster_state()

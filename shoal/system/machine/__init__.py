@@ -1,1 +1,1 @@
-"""Adapts Shoal to the machine that it runs on: the cache folder, the descriptor limit and the timeouts."""
+"""Adapts Shoal to the machine that it runs on: the cache folder, descriptors, shared memory and timeouts."""
