@@ -165,7 +165,7 @@ class StallTolerantLeaseStore(StoreWrapper):
     async def _revoke_when_expired(self, note: LeaseRevocationInfo, held: _LeaseRenewalState) -> None:
         now = asyncio.get_running_loop().time
         while held.ticks < TICKS:
-            if not held.ticks and (half_at := held.renewed_at + note.ttl_s / 2) > now():
+            if (half_at := held.renewed_at + note.ttl_s / 2) > now():
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout_at(half_at) as held.first_half:
                         await asyncio.Event().wait()
