@@ -68,7 +68,11 @@ PARTS = (
     Part("node", "shoal/node", CODE),
     Part("kvstore", "shoal/kvstore", CODE),
     # Students install the labs without their solutions.
-    Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
+    Part(
+        "labs",
+        "shoal/labs",
+        ("listing.json", "*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*"),
+    ),
     # The manual and the files to which it links keep their layout (shoal/system/machine/installation.py).
     Part("docs", "shoal/docs", ("**/*.md", "**/*.png", "**/*.svg", "*.json"), is_linked=False),
     *(Part(name, f"shoal/{name}", is_linked=False) for name in PAGES),

@@ -8,6 +8,7 @@ from types import FrameType
 lazy from difflib import get_close_matches
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from shoal.cli.output import print_error
 from shoal.cli.overview import COMMANDS, EXAMPLES, PLACES, SUMMARY, help_sections
@@ -39,6 +40,15 @@ class LazyCommandGroup(click.Group):
         for heading, commands in help_sections().items():
             with formatter.section(heading):
                 formatter.write_dl([*commands.items()])
+
+    def shell_complete(self, context: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete a subcommand or an option, without importing any subcommand."""
+        commands = [
+            CompletionItem(name, help=summary)
+            for name, summary in COMMANDS.items()
+            if name.startswith(incomplete)
+        ]
+        return commands + click.Command.shell_complete(self, context, incomplete)
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         """Import and return a subcommand; None if the name is unknown."""
@@ -95,6 +105,8 @@ def run() -> None:
     try:
         # terminal.py decides about colors; otherwise click would silently strip foreign escape sequences.
         code = shoal.main(standalone_mode=False, color=True)
+    except SystemExit:  # as after tab completion. The clauses below would import their classes.
+        raise
     except click.ClickException as error:
         error.show()
         sys.exit(error.exit_code)

@@ -5,6 +5,7 @@ import gc
 import os
 import sys
 
+from shoal.cli.lazy_imports import is_brief, make_imports_lazy
 from shoal.cli.overview import COLUMNS, COMMANDS, SECTIONS, help_text
 lazy from shoal.cli.group import run, shoal
 
@@ -17,6 +18,8 @@ def main() -> None:
         sys.exit(0)
     gc.set_threshold(100_000)  # imports and simulated worlds make many objects, and hardly any garbage
     atexit.register(gc.freeze)  # or Python searches all modules for garbage, several times, as it exits
+    if is_brief(sys.argv[1:]):
+        make_imports_lazy()
     run()
 
 

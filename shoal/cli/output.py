@@ -12,6 +12,7 @@ import click
 lazy from rich.table import Table
 
 from shoal.cli.parameter_types import CLUSTER
+from shoal.cli.terminal import styled
 from shoal.system.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, STUDENT_FILE, default_cluster
 from shoal.system.machine.installation import manual_page
 lazy from shoal.cli.rich_console import RichConsole
@@ -19,10 +20,30 @@ lazy from shoal.cluster.record import LAB_OF_CLUSTER, Cluster, cluster_directory
 
 UNWRAPPED_COLUMNS = ("HOST", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
 """Columns that are never wrapped, because people copy their values."""
+PIPE_WIDTH = 200
+"""The width of a table that does not go to a terminal."""
 
 
 class CommandGroup(click.Group):
     """A click group whose --help shows the full first paragraph of each subcommand's help, untruncated."""
+
+    def __init__(self, *arguments: Any, **settings: Any) -> None:
+        super().__init__(*arguments, **settings)
+        self._factories: dict[str, Callable[[], click.Command]] = {}
+
+    def add_command_factory(self, name: str, create: Callable[[], click.Command]) -> None:
+        """Add a subcommand that is created only when it is called or listed."""
+        self._factories[name] = create
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        return sorted({*self.commands, *self._factories})
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        if cmd_name not in self.commands:
+            # For an unknown name, click suggests the similar ones among the commands that exist.
+            for name in [cmd_name] if cmd_name in self._factories else list(self._factories):
+                self.add_command(self._factories.pop(name)())
+        return super().get_command(ctx, cmd_name)
 
     def add_command(self, cmd: click.Command, name: str | None = None) -> None:
         if cmd.short_help is None:
@@ -134,8 +155,29 @@ def print_json(value: object) -> None:
 
 def print_table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int = 3) -> None:
     """Print a borderless table in the style of `docker ps`, with ``gap`` spaces between the columns."""
-    width = None if sys.stdout.isatty() else 200
-    RichConsole(width=width).print(build_table(columns, rows, gap))
+    width = None if sys.stdout.isatty() else PIPE_WIDTH
+    lines = _plain_table_lines(columns, rows, gap)
+    if lines is None or len(lines[0]) > (width or shutil.get_terminal_size().columns):
+        RichConsole(width=width).print(build_table(columns, rows, gap))
+    else:
+        click.echo("\n".join([styled(lines[0], bold=True), *lines[1:]]))
+
+
+def _plain_table_lines(
+    columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int
+) -> list[str] | None:
+    """Pad the cells of a table to lines of equal length; None unless all cells are there, in printable ASCII.
+
+    A table that needs no wrapping is printed so, because rich takes longer to load than most commands work,
+    and then a millisecond for each row.
+    """
+    cells = [[str(cell) for cell in row] for row in (columns, *rows)]
+    if any(len(row) != len(columns) for row in cells):
+        return None
+    if not all(cell.isascii() and cell.isprintable() for row in cells for cell in row):
+        return None
+    widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+    return [(" " * gap).join(map(str.ljust, row, widths, strict=True)) for row in cells]
 
 
 def build_table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: int) -> Table:

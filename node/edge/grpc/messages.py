@@ -17,7 +17,7 @@ from ...chaos.changes import FaultChange
 from ...chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
 from ...chaos.impairments.catalog import KINDS
 from ...chaos.impairments.selective import Loss
-from ...chaos.kinds import Flows, Kind, Mode, Plane, default_planes
+from ...chaos.kinds import Kind, Plane, default_planes
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import InvalidParameter
 from ...model.capture import CapturedFrames
@@ -27,16 +27,17 @@ from ...rpc.v1 import chaos_pb2
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...state.codec import decode, encode
 
-_KINDS: dict[str, type[Kind]] = {
-    field.name: KINDS[type(getattr(chaos_pb2.Fault(), field.name)).__name__]
+# These tables name classes instead of holding them, so that a command loads only the faults that it handles.
+_KINDS: dict[str, str] = {
+    field.name: type(getattr(chaos_pb2.Fault(), field.name)).__name__
     for field in chaos_pb2.Fault.DESCRIPTOR.oneofs_by_name["kind"].fields
 }
-"""Kinds of faults, by the name of their field in an InjectRequest."""
-_ENUMS: dict[type[StrEnum], Any] = {
-    Plane: chaos_pb2.Plane,
-    Direction: chaos_pb2.Direction,
-    Mode: chaos_pb2.Partition.Mode,
-    Flows: chaos_pb2.Partition.Flows,
+"""The class of each kind of fault, by the name of its field in an InjectRequest."""
+_ENUMS: dict[str, Any] = {
+    "Plane": chaos_pb2.Plane,
+    "Direction": chaos_pb2.Direction,
+    "Mode": chaos_pb2.Partition.Mode,
+    "Flows": chaos_pb2.Partition.Flows,
 }
 
 
@@ -238,8 +239,8 @@ def _fault_kind_to_protobuf_field(kind: Kind) -> dict[str, Any]:
     """Convert a fault's kind, such as loss, to the keyword argument for an InjectRequest or Fault message."""
     values = {field.name: getattr(kind, field.name) for field in fields(kind)}
     numbers = {name: _enum_number(value) for name, value in values.items() if isinstance(value, StrEnum)}
-    for name, kind_class in _KINDS.items():
-        if kind_class is type(kind):
+    for name, class_name in _KINDS.items():
+        if class_name == type(kind).__name__:
             return {name: values | numbers}
     raise NotImplementedError(f'chaos.proto lacks {type(kind).__name__}: add it to both "oneof kind"')
 
@@ -248,9 +249,9 @@ def _parse_fault_kind(message: Any) -> Kind:
     name = message.WhichOneof("kind")
     if name not in _KINDS:
         raise InvalidParameter(f"a fault needs a kind that this host knows: {', '.join(_KINDS)}")
-    kind_message = getattr(message, name)
+    kind_class, kind_message = KINDS[_KINDS[name]], getattr(message, name)
     values: dict[str, Any] = {}
-    for field in fields(_KINDS[name]):
+    for field in fields(kind_class):
         value = getattr(kind_message, field.name)
         if value == 0 and field.default is not MISSING:
             continue
@@ -259,12 +260,13 @@ def _parse_fault_kind(message: Any) -> Kind:
     if name == "loss" and kind_message.rate < 1:
         # Older recordings and clients can ask for more than the bursts allow. This is what they always got.
         values["rate"] = min(kind_message.rate, Loss.max_rate_for_burst_length(kind_message.burst))
-    return _KINDS[name](**values)
+    return kind_class(**values)
 
 
 def _enum_number(member: StrEnum) -> Any:
     """Convert a Python enum member to its protobuf value, for example Plane.DATA to PLANE_DATA."""
-    return _ENUMS[type(member)].Value(f"{type(member).__name__.upper()}_{member.name}")
+    class_name = type(member).__name__
+    return _ENUMS[class_name].Value(f"{class_name.upper()}_{member.name}")
 
 
 def _enum_member[Member: StrEnum](kind: type[Member], number: int) -> Member:

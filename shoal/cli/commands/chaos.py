@@ -4,6 +4,7 @@ Most subcommands are generated from the classes that define the faults of scenar
 """
 
 import time
+from functools import partial
 from typing import Any
 
 import click
@@ -220,4 +221,6 @@ for verb in chaos_custom.COMMANDS:
 for row in FAULT_STEPS:
     if row.command is not None:
         group = chaos_custom.store if row.command.name.startswith("store ") else command
-        group.add_command(generate_fault_command(row, row.command))
+        group.add_command_factory(
+            row.command.name.split()[-1], partial(generate_fault_command, row, row.command)
+        )

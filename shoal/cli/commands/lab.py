@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 from click.core import ParameterSource
+from msgspec.structs import asdict, astuple
 
 from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors, print_grade
 from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, run_answer
@@ -26,7 +27,8 @@ lazy from shoal.cluster.record import NAME, ClusterError
 lazy from shoal.cluster.record import load as load_cluster
 lazy from shoal.course.grading import grade
 lazy from shoal.course.lab_clusters import choose_cluster, is_lab_cluster
-lazy from shoal.course.loading.load import LABS, ORDER, built_in_labs, find, load
+lazy from shoal.course.listing import LabSummary, lab_summaries
+lazy from shoal.course.loading.load import LABS, find, load
 lazy from shoal.course.shell import find_docker
 lazy from shoal.course.teacher.verify import SOLUTION, untested_checks, verify, wrong_answers
 lazy from shoal.course.workplace import TEXT, StudentLabFolder
@@ -52,16 +54,13 @@ def command() -> None:
 @json_option
 def list_labs(as_json: bool) -> None:
     """Show the labs that come with Shoal, in the recommended order."""
-    labs = {int(folder.name[:2]): load(folder).parse_with_seed(0) for folder in built_in_labs()}
-    rows = [
-        (number, lab.title, lab.max_points, lab.answer_kind, lab.aim)
-        for number, lab in sorted(labs.items(), key=lambda item: ORDER.index(item[0]))
-    ]
-    columns = ("lab", "title", "points", "answer", "aim")
+    with convert_lab_errors():
+        summaries = lab_summaries()
     if as_json:
-        print_json([dict(zip(columns, row, strict=True)) for row in rows])
+        print_json([asdict(summary) for summary in summaries])
         return
-    print_table([column.upper() for column in columns], rows, gap=2)
+    columns = [field.upper() for field in LabSummary.__struct_fields__]
+    print_table(columns, [astuple(summary) for summary in summaries], gap=2)
     print_next_step(
         suggested_command('lab start 1 --as "YOUR NAME"', os.environ.get("SHOAL_CLUSTER") or "default")
     )

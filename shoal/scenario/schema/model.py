@@ -297,8 +297,8 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
 if TYPE_CHECKING:
     type AnyStep = Step
 else:  # msgspec chooses one of these by its tag
-    _groups = (FaultStep, LifecycleStep, SwarmStep)
-    _others = (kind for kind in Step.__subclasses__() if kind not in _groups)
+    _here = (kind for kind in Step.__subclasses__() if kind.__module__ == __name__)
+    _others = (ExecStep, ExpectStep, *(kind for kind in _here if kind is not LifecycleStep))
     AnyStep = Union[(*FAULT_STEPS, *LifecycleStep.__subclasses__(), *_others, *SwarmStep.__subclasses__())]
 
 

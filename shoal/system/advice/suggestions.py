@@ -6,7 +6,6 @@ in processes that were started from the user's shell.
 
 import os
 import shlex
-import shutil
 import sys
 from pathlib import Path
 
@@ -77,7 +76,9 @@ def is_shoal_on_path() -> bool:
 
     Also return True if this installation has no `shoal` executable that could be put on PATH.
     """
-    found = shutil.which("shoal")
+    # Nearly every command asks. shutil.which would load three libraries of compression for it.
+    candidates = (os.path.join(folder, "shoal") for folder in os.get_exec_path())
+    found = next((path for path in candidates if os.path.isfile(path) and os.access(path, os.X_OK)), None)
     return not SCRIPT.exists() or (found is not None and os.path.samefile(found, SCRIPT))
 
 

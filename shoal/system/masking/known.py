@@ -30,9 +30,12 @@ class UnknownSecret(Exception):
     """A text refers to a secret that Shoal does not know. The message says what to set."""
 
 
+type _Source = Source  # named directly in a NamedTuple, it would be imported at once
+
+
 class _Variable(NamedTuple):
     value: str
-    source: Source
+    source: _Source
 
 
 class KnownSecrets:
@@ -88,6 +91,8 @@ class KnownSecrets:
 
     def mask_text(self, text: str) -> str:
         """Replace each secret in a text with <secret:NAME>."""
+        if not self._variables:  # as in most commands, which then need not load the matcher
+            return text
         return self._replace(text, lambda match: f"<secret:{match.spelling.name}>")
 
     def mask_id(self, name: str) -> str:

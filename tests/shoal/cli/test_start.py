@@ -44,7 +44,7 @@ def test_the_help_is_that_of_click_without_importing_it(words, program, columns)
 def test_env_imports_no_client_of_the_network():
     """A shell runs it for every change of host."""
     _, modules = started(SCRIPT, "env", "--unset")
-    assert "shoal.cluster.record" in modules
+    assert "shoal.cli.output" in modules
     assert not modules & {"grpc", "aiohttp"}
 
 
