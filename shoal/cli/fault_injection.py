@@ -16,7 +16,7 @@ from msgspec.structs import fields
 
 from shoal.cli.compose_services import expand_compose_service_names
 from shoal.cli.fault_warnings import warnings_about_fault
-from shoal.cli.node_calls import call_node, call_nodes
+from shoal.cli.node_calls import call_node, call_nodes, try_node_calls
 from shoal.cli.output import (
     combine_click_options,
     json_option,
@@ -34,6 +34,7 @@ from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.schema.descriptions import describe_step
@@ -343,25 +344,25 @@ def _inject_on_all_nodes(
 
     A node sends a warning if the fault cannot affect some of its programs. Unless ``may_miss`` is true, any
     warning raises ClusterError. The injection is rolled back on all nodes before a ClusterError is raised.
-    The first node chooses the id, and the other nodes reuse it.
+    The first node chooses the id, and the other nodes then get it at the same time.
     """
     by_name = {entry.config.name: entry for entry in entries}
     (first, injection), *others = node_injections
     identity, warning = call_node(by_name[first], lambda client: client.inject_fault(injection))
-    warnings = {first: warning}
-    placed = [by_name[first]]
-    try:
-        for node, other in others:
-            named = replace(other, id=identity)
-            _, warnings[node] = call_node(
-                by_name[node],
-                lambda client, named=named: client.inject_fault(named),  # type: ignore[misc]
-            )
-            placed.append(by_name[node])
-        unreached = [f"{node}: {warning}" for node, warning in warnings.items() if warning]
-        if unreached and not may_miss:
-            raise ClusterError(f"this fault cannot act on {unreached[0]}")
-    except ClusterError:
-        call_nodes(placed, lambda client: client.roll_back_fault(identity))
-        raise
+    calls = [
+        (by_name[node], functools.partial(NodeClient.inject_fault, injection=replace(other, id=identity)))
+        for node, other in others
+    ]
+    warnings, errors = {first: warning}, []
+    for (node, _), outcome in zip(others, try_node_calls(calls), strict=True):
+        if isinstance(outcome, ClusterError):
+            errors.append(outcome)
+        else:
+            warnings[node] = outcome.warning
+    unreached = [f"{node}: {warning}" for node, warning in warnings.items() if warning]
+    if unreached and not may_miss:
+        errors.append(ClusterError(f"this fault cannot act on {unreached[0]}"))
+    if errors:
+        call_nodes([by_name[node] for node in warnings], lambda client: client.roll_back_fault(identity))
+        raise errors[0]
     return identity, unreached

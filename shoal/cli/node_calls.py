@@ -1,10 +1,10 @@
 """Calls nodes over gRPC, and reports errors to the user."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 
 from shoal.cluster.connections import connect_node, describe_failed_call, timeout_for_many
-from shoal.cluster.record import ClusterError, NodeEntry
+from shoal.cluster.record import ClusterError, NodeEntry, is_simulated
 from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
@@ -29,18 +29,42 @@ def call_nodes[Answer](
     Raises ClusterError, which names the first node that fails.
     """
 
-    async def call_one_node(entry: NodeEntry) -> Answer:
-        config = entry.config
-        check_node_running(entry)
-        try:
-            async with connect_node(config, timeout_for_many(TIMEOUT_S, len(entries))) as client:
-                return await question(client)
-        except NodeUnreachable as error:
-            raise ClusterError(f"{config.name}: {await describe_failed_call(config, error)}") from None
-        except (NodeError, OSError) as error:
-            raise ClusterError(f"{config.name}: {error}") from None
-
     async def call_all() -> list[Answer]:
-        return list(await asyncio.gather(*(call_one_node(entry) for entry in entries)))
+        return list(await asyncio.gather(*(_call(entry, question, len(entries)) for entry in entries)))
 
     return asyncio.run(call_all())
+
+
+def try_node_calls[Answer](
+    calls: Sequence[tuple[NodeEntry, Callable[[NodeClient], Awaitable[Answer]]]],
+) -> list[Answer | ClusterError]:
+    """Ask each node its own question, concurrently. Wait for all, and return each result or error."""
+
+    async def try_call(
+        entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]]
+    ) -> Answer | ClusterError:
+        try:
+            return await _call(entry, question, len(calls))
+        except ClusterError as error:
+            return error
+
+    async def call_all() -> list[Answer | ClusterError]:
+        if any(is_simulated(entry.config) for entry, _ in calls):  # the order is part of its recording
+            return [await try_call(*call) for call in calls]
+        return list(await asyncio.gather(*(try_call(*call) for call in calls)))
+
+    return asyncio.run(call_all())
+
+
+async def _call[Answer](
+    entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]], calls_at_once: int
+) -> Answer:
+    config = entry.config
+    check_node_running(entry)
+    try:
+        async with connect_node(config, timeout_for_many(TIMEOUT_S, calls_at_once)) as client:
+            return await question(client)
+    except NodeUnreachable as error:
+        raise ClusterError(f"{config.name}: {await describe_failed_call(config, error)}") from None
+    except (NodeError, OSError) as error:
+        raise ClusterError(f"{config.name}: {error}") from None

@@ -39,9 +39,10 @@ class CommandGroup(click.Group):
         return sorted({*self.commands, *self._factories})
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in self.commands:
-            # For an unknown name, click suggests the similar ones among the commands that exist.
-            for name in [cmd_name] if cmd_name in self._factories else list(self._factories):
+        if cmd_name in self._factories:
+            self.add_command(self._factories.pop(cmd_name)())
+        elif cmd_name not in self.commands:  # click suggests similar names among the commands that exist
+            for name in list(self._factories):
                 self.add_command(self._factories.pop(name)())
         return super().get_command(ctx, cmd_name)
 
