@@ -259,6 +259,15 @@ class FastPathPolicy:
             ports[uplink.name], nodes[name] = (name, uplink.mac), ()
         return FastPathAllowlist(ports, nodes, lossy, isolated, has_host_nat=True)
 
+    def is_lan_untouched(self) -> bool:
+        """Return whether no fault and no observer can need a frame that ends at the host's own port."""
+        if self._board.observers.need_all or self._of_containers.calls.readers.attached:
+            return False
+        in_force = self._faults.list_active_faults(self._clock.now())
+        return all(
+            {Plane.CABLE, Plane.CONTAINERS}.isdisjoint(active.fault.scope.planes) for active in in_force
+        )
+
     def _has_fault_on_ports(self) -> bool:
         in_force = self._faults.list_active_faults(self._clock.now())
         return any(Plane.PORTS in active.fault.scope.planes for active in in_force)

@@ -9,7 +9,7 @@ import socket
 from pathlib import Path
 from typing import Any
 
-from ..model.host_marks import DNS_TABLE, OWN_TABLE, RETURN_MAC, RETURN_MARK, HostRules
+from ..model.host_marks import DNS_TABLE, MACHINE_TABLE, OWN_TABLE, RETURN_MAC, RETURN_MARK, HostRules
 from . import interfaces as devices
 from .nftables import NftCommandRunner
 
@@ -108,7 +108,7 @@ def _read_tables(nft: NftCommandRunner) -> list[dict[str, Any]]:
     """Return the contents of all tables but Shoal's, for whose flag libnftables 1.0.6 writes broken JSON."""
     items = []
     for table in nft.run_commands("list tables").splitlines():
-        if table.split()[1:3] in (["ip", OWN_TABLE], ["ip", DNS_TABLE]):
+        if table.split()[1:3] in (["ip", OWN_TABLE], ["ip", DNS_TABLE], ["netdev", MACHINE_TABLE]):
             continue
         try:
             items += json.loads(nft.run_commands(f"list {table}", as_json=True))["nftables"]

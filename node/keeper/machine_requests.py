@@ -8,6 +8,7 @@ import traceback
 
 from shoal.system.linux import syscalls
 
+from . import machine_loopback
 from .messages import ReplySender
 from .networks import InterfaceSpec, NetworkNamespaceManager
 from .relay import Relay
@@ -43,8 +44,29 @@ class MachineRequestHandlers:
 
     def open_netfilter_socket(self, reply: ReplySender[None]) -> None:
         """Reply with a netlink socket for the nftables of the fast path."""
-        kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
-        reply.send(None, [socket.socket(socket.AF_NETLINK, kind, _NETLINK_NETFILTER).detach()])
+        reply.send(None, [_open_netfilter_socket()])
+
+    def prepare_loopback(self, reply: ReplySender[None], name: str, secret_mac: str) -> None:
+        """Install the rules of machine_loopback.py; reply with the namespace and a netfilter socket."""
+        if not self._networks.exists(name):
+            raise OSError("its containers have ended")
+        network = self._networks.by_name[name]
+        with self._networks.enter_namespace(network):
+            machine_loopback.install(secret_mac, is_final=False)
+            netfilter = _open_netfilter_socket()
+        reply.send(None, [os.dup(network.namespace), netfilter])
+
+    def divert_loopback_for_good(self, reply: ReplySender[None], name: str, secret_mac: str) -> None:
+        """Make those rules final."""
+        with self._networks.enter_namespace(self._networks.by_name[name]):
+            machine_loopback.install(secret_mac, is_final=True)
+        reply.send(None)
+
+
+def _open_netfilter_socket() -> int:
+    return socket.socket(
+        socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, _NETLINK_NETFILTER
+    ).detach()
 
 
 def _become_relay(control: socket.socket, namespace: int, sync_socket: str) -> None:

@@ -17,7 +17,7 @@ import time
 from typing import Any
 
 from . import messages
-from .relay_ends import End, Pipe, RelayedPort, has_connected, reset
+from .relay_ends import End, HostLoopbackSockets, Pipe, RelayedPort, has_connected, open_socket, reset
 from .relay_tap import Tap, Tapped, TappedConnection
 from .sync_barrier import wait_for_folder_sync
 
@@ -64,6 +64,7 @@ class Relay:
         self._pipes = 0
         self._spins_from = 0.0
         self._tap: Tap | None = None
+        self._loopback: HostLoopbackSockets | None = None
 
     def serve(self) -> None:
         """Relay connections until the node closes the control socket."""
@@ -138,6 +139,12 @@ class Relay:
             messages.send(self._control, {"closed": message["close"]}, ())
         elif "tap" in message:
             self._start_tap(fds[0])
+        elif "loopback" in message:
+            if self._loopback is not None:
+                self._loopback.close()
+            self._loopback = HostLoopbackSockets(fds[0]) if message["loopback"] else None
+        elif "is_on_loopback" in message:
+            self._ports[message["is_on_loopback"]].is_on_loopback = True
         else:
             self._add_listeners(message, fds)
         return True
@@ -199,13 +206,16 @@ class Relay:
         try:
             if len(port.servers) >= CLIENTS_MAX:
                 self._give_up_oldest_handshake(port)
-            server = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+            if port.is_on_loopback and self._loopback is not None:
+                server, target = self._loopback.open_socket(), ("127.0.0.1", port.target[1])
+            else:
+                server, target = open_socket(), port.target
         except OSError:
             reset(client)
             return
         client.setblocking(False)
         server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if server.connect_ex(port.target) not in (0, errno.EINPROGRESS):
+        if server.connect_ex(target) not in (0, errno.EINPROGRESS):
             server.close()
             reset(client)
             return
@@ -232,7 +242,7 @@ class Relay:
             if end.is_bulk and end.tapped is None and (pipe := self._take_pipe()) is not None:
                 self._splice(end, pipe)
                 return
-            data = os.read(end.fd, READ_BYTES)
+            data = end.socket.recv(READ_BYTES)
         except ConnectionResetError:
             if not (end.port.hides_resets and end in end.port.servers):
                 raise
@@ -249,7 +259,7 @@ class Relay:
             return
         end.is_bulk = len(data) == READ_BYTES
         try:
-            written = os.write(end.peer.fd, data)
+            written = end.peer.socket.send(data)
         except BlockingIOError:
             written = 0
         if written < len(data):
@@ -281,7 +291,7 @@ class Relay:
         peer = end.peer
         with contextlib.suppress(BlockingIOError):
             if end.unsent:
-                end.unsent = end.unsent[os.write(peer.fd, end.unsent) :]
+                end.unsent = end.unsent[peer.socket.send(end.unsent) :]
             elif end.pipe is not None and end.piped:
                 end.piped -= os.splice(end.pipe[0], peer.fd, end.piped, flags=os.SPLICE_F_NONBLOCK)
         if end.pipe is not None and not end.piped:

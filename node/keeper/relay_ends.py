@@ -1,14 +1,18 @@
 """The ports of the relay (relay.py), and the two sockets of each of its connections."""
 
 import contextlib
+import os
 import select
 import socket
 import struct
 from dataclasses import dataclass, field
 
+from .machine_loopback import RELAY_MARK
+from .netns_switch import CURRENT
 from .relay_tap import TappedConnection
 
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
+_LAN_SEGMENT_BYTES = 1460
 
 Pipe = tuple[int, int]
 
@@ -19,6 +23,8 @@ class RelayedPort:
 
     target: tuple[str, int]
     hides_resets: bool
+    is_on_loopback: bool = False
+    """Whether its server is a real program with `--network host`, which the relay reaches at 127.0.0.1."""
     listeners: list[socket.socket] = field(default_factory=list)
     servers: dict[End, None] = field(default_factory=dict)
     """The LAN's end of each connection, the oldest first."""
@@ -57,6 +63,35 @@ class End:
         """The bytes that wait in ``pipe``."""
         self.tapped: TappedConnection | None = None
         """Records both ends, while calls are followed."""
+
+
+class HostLoopbackSockets:
+    """Opens sockets in the network namespace of `--network host`, whose descriptor it owns."""
+
+    def __init__(self, namespace: int) -> None:
+        self._namespace, self._home = namespace, os.open(CURRENT, os.O_RDONLY)
+
+    def open_socket(self) -> socket.socket:
+        """Return a TCP socket for the rules of machine_loopback.py. Raises OSError."""
+        os.setns(self._namespace, os.CLONE_NEWNET)
+        try:
+            opened = open_socket()
+        finally:
+            os.setns(self._home, os.CLONE_NEWNET)
+        opened.setsockopt(socket.SOL_SOCKET, socket.SO_MARK, RELAY_MARK)
+        # A fault can move the connection to the LAN, where it must have the segments of any other.
+        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, _LAN_SEGMENT_BYTES)
+        return opened
+
+    def close(self) -> None:
+        """Let go of the namespace."""
+        os.close(self._namespace)
+        os.close(self._home)
+
+
+def open_socket() -> socket.socket:
+    """Return a TCP socket that never blocks. Raises OSError."""
+    return socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
 
 
 def has_connected(end: End) -> bool:

@@ -6,7 +6,7 @@ RETURN_MAC = bytes.fromhex("065300000001")
 """The source of a frame whose packet returns to the node after the INPUT chain."""
 RETURN_MARK = 0x53484F41
 """The firewall mark that such a packet gets. The kernel's own replies to it have the mark too."""
-OWN_TABLE, DNS_TABLE = "shoal_host", "shoal"
+OWN_TABLE, DNS_TABLE, MACHINE_TABLE = "shoal_host", "shoal", "shoal_machine"
 UPLINK_PREFIX = "shoal"
 """Begins the name of the bridge port that leads to the node's switchboard."""
 

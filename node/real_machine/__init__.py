@@ -12,6 +12,7 @@ depends on TCP's windows and retransmissions, so only real segments give the fig
     publisher.py    opens the ports, and puts the other parts together
     ports.py        the ports that are open on the real machine, and the port on the LAN that each leads to
     station.py      carries the stack's frames, and has the host translate them
-    host_proxy.py   serves the ports whose servers NAT cannot reach
+    loopback.py     carries the connections that end on the loopback of real programs with `--network host`
+    host_proxy.py   serves the other ports whose servers NAT cannot reach
     handover.py     lets the fast path open connections, and takes them over when the switchboard needs them
 """

@@ -2,7 +2,7 @@
 
 A program with `--network host` expects its clients at 127.0.0.1, and a container may be published only for
 IPv6. Their packets end in an emulated stack that has the host's LAN address. No other client gets to this
-stack, so it opens no port to the LAN.
+stack, so it opens no port to the LAN. TCP to real programs takes the faster way of loopback.py where it can.
 """
 
 import asyncio

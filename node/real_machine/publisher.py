@@ -54,6 +54,7 @@ class LanPortPublisher:
         self._machine, self._listeners, self.uplink = machine, listeners, uplink
         self.address = f"{config.lan_gateway}/{IPv4Interface(config.lan_address).network.prefixlen}"
         """The real machine's address on the LAN, in CIDR notation."""
+        self.counters = machine.switchboard.counters
         self._ports = MachinePortTable(machine.firewall)
         self.station = RealMachineStation(config, machine, uplink, self._ports, tasks)
         self.handover = ConnectionHandover(machine, self._ports, self.station, balancers)
@@ -85,7 +86,7 @@ class LanPortPublisher:
     def _attach_emulated_stack(self) -> Sandbox:
         host = self._machine.host
         # Not the node's rng: the real machine must not change the ids that follow from a seed.
-        sandbox = Sandbox(NAME, host.clock, random.SystemRandom(), self._machine.switchboard.counters)
+        sandbox = Sandbox(NAME, host.clock, random.SystemRandom(), self.counters)
         mac = format_mac(self.uplink.port.mac)
         sandbox.add_interface(LAN_INTERFACE, mac, LAN_MTU, self.station.transmit, self.address)
         sandbox.stack.tcp.sends_super_frames = host.stack.tcp.sends_super_frames

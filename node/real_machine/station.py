@@ -21,6 +21,7 @@ from ..tasks import TaskScope
 from ..wire import arp, ethernet, tcp
 from ..wire.ipv4 import PROTOCOL_TCP, Packet
 from .host_proxy import HostProxy
+from .loopback import LoopbackCarrier
 from .ports import MachinePort, MachinePortTable
 
 FLOWS_MAX = 65_536
@@ -67,12 +68,20 @@ class RealMachineStation:
         self._fragmented: dict[bytes, _SeenFlow] = {}
         """By source address and identification, because only the first fragment has the ports."""
         self._proxy: HostProxy | None = None
+        self.loopback = LoopbackCarrier(machine, uplink, self.host_address, self._remember_from_loopback)
         machine.firewall.is_machine_at_published_port = self._is_at_published_port
 
     def attach(self, deliver: Callable[[bytes, float], None]) -> None:
         """Connect a stack, in place of any earlier one. ``deliver`` gets the frames for it."""
-        station = MachineStation(self._expects, lambda frame: deliver(frame, self._clock.now()))
-        self._uplink.attach_real_machine(station)
+
+        def receive(frame: bytes) -> None:
+            flow = _flow_of(frame) if self.loopback.ports else None
+            if flow is not None and self.loopback.carries(flow.reversed):
+                self.loopback.receive(frame, self._clock.now())
+            else:
+                deliver(frame, self._clock.now())
+
+        self._uplink.attach_real_machine(MachineStation(self._expects, receive))
 
     def transmit(self, frame: bytes, _now: float) -> None:
         """Send a frame of the stack."""
@@ -93,6 +102,10 @@ class RealMachineStation:
             del self._flows[next(iter(self._flows))]
         seen = self._flows[flow] = _SeenFlow(opened, self._clock.now())
         return seen
+
+    def _remember_from_loopback(self, flow: Flow, opened: MachinePort) -> None:
+        self._machine.lan_port.detour = self._divert_from_host
+        self.remember(flow, opened)
 
     def _prepare_host(self, frame: bytes) -> None:
         """Make the NAT entry or the listener that a frame of the stack needs."""
@@ -173,28 +186,34 @@ class RealMachineStation:
     def _start_proxy(self) -> HostProxy:
         if self._proxy is None:
             self._proxy = HostProxy(self._machine, self._config.lan_address, self._tasks)
-            self._machine.lan_port.detour = self._divert_to_proxy
+            self._machine.lan_port.detour = self._divert_from_host
         return self._proxy
 
-    def _divert_to_proxy(self, frame: bytes) -> bool:
-        """Give the proxy a frame for the host, and return True, if the frame is for one of its ports."""
-        assert self._proxy is not None, "the detour begins with it"
+    def _divert_from_host(self, frame: bytes) -> bool:
+        """Give a frame for the host to the proxy or the loopback, and return True, if it is one of theirs."""
         if frame[6:12] != self._uplink.port.mac:
             return False
         now = self._clock.now()
         if frame[12:14] != ethernet.IPV4:
-            if frame[12:14] == ethernet.ARP and frame[21:22] == bytes([arp.REPLY]):
+            is_reply = frame[12:14] == ethernet.ARP and frame[21:22] == bytes([arp.REPLY])
+            if is_reply and self._proxy is not None:
                 self._proxy.receive_frame(frame, now)  # it may have asked, too
             return False
         flow = _flow_of(frame)
         seen = self._fragmented.get(_fragment_key(frame)) if flow is None else self._flows.get(flow)
         if seen is None or self._ports.nat_target(seen.opened) is not None:
             return False
+        if flow is not None and self.loopback.carries(flow):
+            receive = self.loopback.receive
+        elif self._proxy is not None:
+            receive = self._proxy.receive_frame
+        else:
+            return False
         self.on_proxied()
         observers = self._machine.switchboard.observers
         if observers.emit is not None:
             observers.report_frame_leaving_switchboard(now, self._machine.lan_port.takes, frame)
-        self._proxy.receive_frame(frame, now)
+        receive(frame, now)
         observers.current = None
         return True
 

@@ -157,6 +157,8 @@ class FastPathClient:
         self._flows = FastPathFlowReader(self._meter, self._wires, self.schedule_forwarding_request)
         self._permitted = self._applied = NONE
         """The permission in the last statement sent, and the permission in the last statement answered."""
+        self.on_loopback_permission: Callable[[bool], None] = lambda is_permitted: None
+        """Told with each statement whether the real machine may bypass the LAN (real_machine/loopback.py)."""
         self._stated = ForwardingRequest(0)
         self._asked = self._answered = self._awaited = 0
         self._urgent = 0
@@ -197,6 +199,9 @@ class FastPathClient:
         if self._gathering is not None:
             self._gathering.cancel()
             self._gathering = None
+        self.on_loopback_permission(
+            self._fast_path_policy.is_lan_untouched() and not self._meter.is_counting()
+        )
         self._is_due = self._answered < self._asked
         if self._is_due:
             return self._asked + 1
@@ -374,6 +379,7 @@ class FastPathClient:
         if self._gathering is not None:
             self._gathering.cancel()
         self._flows.close()
+        self.on_loopback_permission(False)
         self._wires.noticed = None
         self._fast_path_policy.connection_tracker.set_fast_path(is_present=False)
         self._fast_path_policy.register_callbacks(self._fetch_loss_counts, None)

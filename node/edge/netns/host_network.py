@@ -30,6 +30,7 @@ from ...wire.ipv4 import Packet
 from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import strip_outer_header
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
+from . import host_loopback
 from .host_ports import HostNetworkPortSynchronizer, ListeningPort
 from .host_sockets import HostNamespaceSockets
 from .host_takeover import HostTakeover
@@ -57,6 +58,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         lan = host.stack.interfaces[INTERFACE]
         self._mac = lan.mac
         self._to_kernel = self.frame_receiver_for(INTERFACE)
+        self._loopback = host_loopback.HostLoopback(self.network, self._to_kernel)
         first = lan.addresses[0]
         address = f"{format_ipv4(first.address)}/{first.prefix}"
         self.add_interface(INTERFACE, format_mac(lan.mac), lan.mtu, self._handle_kernel_frame, address)
@@ -84,6 +86,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
             if route.gateway is not None and len(route.gateway) == 4
         ]
         self._namespace.add_reference()  # changes outlive their container
+        self._loopback.take_over()
         _, fds = await keeper.call_with_descriptors(HostRequestHandlers.install, (), ANSWER_S, self.network)
         kernel = HostNamespaceSockets(keeper, self.network, fds, self._wires[INTERFACE], self._host)
         try:
@@ -115,6 +118,9 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
 
         ARP requests are answered directly, and IPv4 packets are passed to the emulated host's network stack.
         """
+        if frame[:6] == host_loopback.MAC:
+            self._loopback.on_frame(frame, now)
+            return
         if self._takeover:
             self._takeover[0].router.from_kernel(INTERFACE, frame, now)
             return
@@ -182,7 +188,9 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         )
         if not self._ports and self.expose is not None:
             self._ports.append(
-                HostNetworkPortSynchronizer(self._host, self._open_socket, self._listening_ports, self.expose)
+                HostNetworkPortSynchronizer(
+                    self._host, self._open_socket, self._listening_ports, self.expose, self._loopback
+                )
             )
             if self._takeover:
                 self._ports[0].share_vxlan_port(self._takeover[0].hold_vxlan_port)
@@ -200,3 +208,4 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         if not self.is_held and self._ports:
             self._ports.pop().close()
             self._link.close()
+            self._loopback.close()

@@ -16,10 +16,11 @@ from ...interfaces import Closable, ProgramConnection
 from ...keeper.interfaces import filter_by_mark
 from ...model.host_marks import RETURN_MARK
 from ...stack.sandbox import Sandbox
-from ...stack.sockets import Expose
+from ...stack.sockets import Connect, Expose
 from ...tasks import start_task
 from ..sockets.port_forwarding import TcpForwarder
 from ..sockets.stream import SocketStream
+from .host_loopback import HostLoopback, LoopbackServer
 
 LOOK_S = 0.5
 """Time between two polls of the ports on which real programs listen."""
@@ -41,11 +42,19 @@ class HostNetworkPortSynchronizer:
     The callback ``listening`` returns the ports on which the real programs listen.
     """
 
-    def __init__(self, host: Sandbox, open_socket: OpenSocket, listening: Listening, expose: Expose) -> None:
+    def __init__(
+        self,
+        host: Sandbox,
+        open_socket: OpenSocket,
+        listening: Listening,
+        expose: Expose,
+        loopback: HostLoopback,
+    ) -> None:
         self._host = host
         self._open_socket = open_socket
         self._listening = listening
         self._expose = expose
+        self._loopback = loopback
         self._inward: dict[int, TcpForwarder] = {}
         """Ports of simulated programs, opened for real ones."""
         self._outward: dict[ListeningPort, Closable] = {}
@@ -146,7 +155,9 @@ class HostNetworkPortSynchronizer:
             self._outward.pop(endpoint).close()
         for endpoint in served - set(self._outward):
             protocol, address, port = endpoint
-            connect = partial(self._connect_to_local_port, protocol, port)
+            connect: Connect = partial(self._connect_to_local_port, protocol, port)
+            if protocol == "tcp":
+                connect = LoopbackServer(connect, self._loopback)
             self._outward[endpoint] = self._expose(protocol, (address, port), connect)
 
     async def _connect_to_local_port(self, protocol: str, port: int) -> ProgramConnection:

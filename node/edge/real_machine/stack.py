@@ -24,8 +24,10 @@ from ...stack.interface import Interface
 from ...stack.translation.offloads import MACHINE_PORTS
 from ..fast_path.ports import read_opened_connection
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
+from ..netns.host_loopback import LoopbackServer
 from ..sockets.stream import DatagramStream
 from ..veth.wire import VethEnd
+from .loopback_ports import LoopbackPorts
 
 BLOCK_S = 0.25
 """The longest wait for the relay that blocks the event loop: below the shortest lease, 0.5 s."""
@@ -45,6 +47,7 @@ class KernelStack:
         self._interface = 0
         """The index of the outer end of the namespace's interface."""
         self._udp_clients: WeakSet[DatagramStream] = WeakSet()
+        self._loopback_ports: LoopbackPorts | None = None
 
     @classmethod
     async def start(
@@ -100,6 +103,11 @@ class KernelStack:
         handover.read_record = lambda *ports: read_opened_connection(netfilter, self._interface, *ports)
         handover.on_change = direct.schedule_forwarding_request
         self._opened.callback(setattr, handover, "read_record", None)
+        if self._lan.uplink.site_link is None:  # else every packet must cross that link
+            self._loopback_ports = LoopbackPorts(
+                self._keeper, direct, self._lan.station.loopback, self._lan.counters, self._send
+            )
+            self._opened.callback(self._loopback_ports.close)
 
     def _remove_namespace(self) -> None:
         with contextlib.suppress(KeeperError):  # then the namespace has gone with the keeper
@@ -111,6 +119,8 @@ class KernelStack:
         self._send(
             message | {"hides_resets": opened.hides_resets}, [listener.fileno() for listener in listeners]
         )
+        if self._loopback_ports is not None and isinstance(opened.connect, LoopbackServer):
+            self._loopback_ports.add(key, opened, opened.connect.loopback)
 
     def start_tap(self, records: socket.socket) -> None:
         """Have the relay record its connections in a socket, until the other end is closed."""

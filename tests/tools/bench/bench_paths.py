@@ -161,7 +161,7 @@ kernel's VXLAN, or by vde_plug, a switch in C that sends each frame as a datagra
             "requests",
             requests,
             (
-                Row("requests to the address of a service", "a second", "service", "direct", least=0.8),
+                Row("requests to the address of a service", "a second", "service", "direct", least=0.9),
                 Row("requests under `loss 0.01%`", "a second", "loss", "direct", least=0.7),
                 Row("requests under `delay 0.1ms`", "a second", "delay", "direct", least=0.3),
             ),
@@ -212,7 +212,7 @@ iperf3 sends data over one TCP connection for a second. The hosts and the baseli
             tcp,
             (
                 Row("on the fast path, against VXLAN", "Mbit/s", "direct", "vxlan", least=1),
-                Row("to the address of a service", "Mbit/s", "service", "direct", least=0.7),
+                Row("to the address of a service", "Mbit/s", "service", "direct", least=0.9),
                 Row("under `loss 0.1%`", "Mbit/s", "loss", "direct"),
                 Row("under `loss 0.1%`, against vde_plug", "Mbit/s", "loss", "vde", least=4),
                 Row("under `delay 1ms`, against vde_plug", "Mbit/s", "delay", "vde", least=4),

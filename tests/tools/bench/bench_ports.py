@@ -6,12 +6,24 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 
+from tests.support.waiting import wait_until
 from tests.tools.bench import networks
 from tests.tools.bench.bench_paths import sets
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
-from tests.tools.bench.networks import IPERF_PORT, Cluster, Run, free_port, output, redis, tcp_mbit, wait_for
+from tests.tools.bench.networks import (
+    IPERF_PORT,
+    REDIS_PORT,
+    Cluster,
+    Run,
+    free_port,
+    output,
+    redis,
+    tcp_mbit,
+    wait_for,
+)
 
-REDIS_PORT = 6379
+HOST_NETWORK_PORT, REPLY_BYTES = 16_379, 4096
+"""The port is below the ephemeral ones, which Shoal does not open on this machine."""
 LOCALHOST = "127.0.0.1"
 REQUESTS = {"one": ("-c", "1"), "fifty": (), "new": ("-c", "8", "-k", "0")}
 """The options of redis-benchmark."""
@@ -69,6 +81,20 @@ def from_shell() -> Iterator[Ways]:
 
 
 @contextmanager
+def to_host_network() -> Iterator[Ways]:
+    """To a server that listens on the network of host 1."""
+    with networks.cluster("--hosts", "1") as up, behind_pasta() as (peer, port, _), redis(peer):
+        address, own = up.underlay_address(1), ("-p", str(HOST_NETWORK_PORT))
+        with redis(up.container(1, "server", "--network", "host"), HOST_NETWORK_PORT):
+            wait_until(lambda: networks.start("redis-cli", "-h", address, *own, "ping").wait() == 0)
+            ways: Ways = {}
+            for kind, target in ("host", (address, *own)), ("pasta", (LOCALHOST, "-p", str(port))):
+                output(networks.start("redis-cli", "-h", *target, "set", "page", "x" * REPLY_BYTES))
+                ways[f"replies-{kind}"] = sets(networks.start, *target, "get", "page")
+            yield ways
+
+
+@contextmanager
 def from_host() -> Iterator[Ways]:
     """From a container on host 1 to host 2, which has the container and the task."""
     with networks.two_containers() as (up, near, far), redis(far), ExitStack() as stack:
@@ -100,7 +126,7 @@ def _rows(place: str, baseline: str, targets: dict[str, tuple[float, float]]) ->
 
 _FROM_SHELL = {
     "one": (0.9, 0.7),
-    "fifty": (0.8, 0.65),
+    "fifty": (0.9, 0.65),
     "new": (0.7, 0.5),
     "upload": (0.8, 0.7),
     "download": (0.8, 0.7),
@@ -115,6 +141,17 @@ From another host, the baseline is the fast path between two containers.
 """,
     (
         Benchmark("shell-ports", from_shell, _rows("your shell", "pasta", _FROM_SHELL), budget_s=200),
+        Benchmark(
+            "host-network",
+            to_host_network,
+            (
+                Row(
+                    "from your shell to `--network host`: replies of 4 kB to 50 clients",
+                    *("a second", "replies-host", "replies-pasta"),
+                    least=0.9,
+                ),
+            ),
+        ),
         Benchmark(
             "ports", from_host, _rows("another host", "direct", {"upload": (0.7, 0.6), "fifty": (0.7, 0.6)})
         ),

@@ -34,7 +34,7 @@ PROGRAMS = {
     "redis-server": "redis-server",
     "vde_plug": "vdeplug",
 }
-IPERF_PORT = 5201
+IPERF_PORT, REDIS_PORT = 5201, 6379
 
 PEERS = """
 set -e
@@ -222,20 +222,20 @@ def ping_ms(client: Run, target: str, count: int, interval_s: float) -> float:
 
 
 @contextmanager
-def redis(server: Run) -> Iterator[None]:
+def redis(server: Run, port: int = REDIS_PORT) -> Iterator[None]:
     """Run a Redis that stores nothing."""
     require("redis-server")
-    serving = server("redis-server", "--save", "", "--protected-mode", "no")
+    serving = server("redis-server", "--port", str(port), "--save", "", "--protected-mode", "no")
     wait_for(serving, "Ready to accept")
     try:
         yield
     finally:
-        output(server("redis-cli", "shutdown", "nosave"))
+        output(server("redis-cli", "-p", str(port), "shutdown", "nosave"))
         serving.communicate()
 
 
 def requests_per_second(client: Run, target: str, requests: int, *options: str) -> float:
-    """SET requests of redis-benchmark, by default with its 50 clients."""
+    """Requests of redis-benchmark: SET from 50 clients, unless ``options`` name a command or a number."""
     text = output(
         client("redis-benchmark", "-h", target, "-t", "set", "-n", str(requests), "--csv", *options)
     )
