@@ -558,9 +558,10 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     fast_path_policy.balancers = agent.reconciler.services.balancing.values
     uplink, handover = agent.outside.uplink, agent.outside.handover
     fast_path_policy.host = TranslatingHost(
-        agent.machine, uplink.port, uplink.link, handover.list_offers, uplink.site_link is not None
+        agent.machine, uplink.port, uplink.link, handover.list_offers, uplink.offload_site_link
     )
-    fast_path_policy.is_in_other_site = agent.site.is_in_other_site
+    fast_path_policy.offload_link = agent.site.offload_link
+    agent.site.on_links_changed = fast_path_policy.notify_listeners
     agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
     for cache in agent.caches.values():
         cache.listeners.append(lambda _: fast_path_policy.on_records_changed())

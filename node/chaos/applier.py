@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from ..interfaces import LinkQueueTimes
 from .faults import Fault, TrafficAttributes
 from .jitter import ConnectionJitter
 
@@ -36,6 +37,8 @@ class FaultApplier:
         """The members that the node has stopped using because of this fault."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
+        self._shared: dict[LinkKey, tuple[LinkQueueTimes, int]] = {}
+        """The places of the states that the fast path uses too."""
         self._flows: dict[tuple[LinkKey, int], ConnectionJitter] = {}
 
     def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
@@ -51,25 +54,39 @@ class FaultApplier:
 
     def link_state(self, traffic: TrafficAttributes) -> float:
         """Return what the fault has stored for this traffic's link and direction, or else 0."""
-        return self._links.get(self._link_key(traffic), 0.0)
+        link = self.link_key(traffic)
+        if link in self._shared:
+            states, place = self._shared[link]
+            return states[place]
+        return self._links.get(link, 0.0)
+
+    def share_link_state(self, link: LinkKey, states: LinkQueueTimes, place: int) -> None:
+        """Move the state of a link to a place in shared memory."""
+        states[place] = self._links.pop(link, 0.0)
+        self._shared[link] = states, place
 
     def store_link_state(self, traffic: TrafficAttributes, state: float) -> None:
         """Remember a number for this traffic's link and direction."""
-        link = self._link_key(traffic)
+        link = self.link_key(traffic)
+        if link in self._shared:
+            states, place = self._shared[link]
+            states[place] = state
+            return
         if link not in self._links and len(self._links) >= LINKS_MAX:
             del self._links[next(iter(self._links))]
         self._links[link] = state
 
     def jitter_of(self, traffic: TrafficAttributes, flow: int) -> ConnectionJitter:
         """Return the state of a connection's jitter, in this traffic's direction on its link."""
-        key = self._link_key(traffic), flow
+        key = self.link_key(traffic), flow
         jitter = self._flows.pop(key) if key in self._flows else ConnectionJitter()
         self._flows[key] = jitter
         if len(self._flows) > FLOWS_MAX:
             del self._flows[next(iter(self._flows))]
         return jitter
 
-    def _link_key(self, traffic: TrafficAttributes) -> LinkKey:
+    def link_key(self, traffic: TrafficAttributes) -> LinkKey:
+        """Return the link and the direction for which the fault keeps a state for this traffic."""
         if not traffic.names:
             return traffic.plane, traffic.direction, (traffic.peer,)
         other = traffic.to[:1] if self.fault.scope.selects_containers_and_peers else ()

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from ..datapath.intercepted import drop_frame, resume_forwarding_frame
 from ..datapath.segment import Port
-from ..datapath.switchboard import Switchboard
+from ..datapath.switchboard import ETHERNET_BYTES, Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire.super_frame import segment_count
@@ -29,7 +29,7 @@ from .calls.tracker import CallTracker
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
 from .effects import DELIVER, CombinedFaultEffect
-from .faults import Direction, Fault, IpProtocol, Scope, TrafficAttributes
+from .faults import Direction, Fault, IpProtocol, Scope, TrafficAttributes, is_plain
 from .frame_attributes import (
     FrameEndFinder,
     frame_traffic_attributes,
@@ -41,7 +41,7 @@ from .impairments.calls import CallFault
 from .kinds import Mode, Plane
 from .places import NO_PLACE, ContainerLocation, ContainerLocator, container_selector_names, namespace_owner
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
-from .runs import TreatedParts
+from .runs import Applying, TreatedParts
 from .senders import REFUSAL
 from .table import FaultTable
 from .transit import NatSenderTracker
@@ -78,7 +78,7 @@ class ContainerFaultInterceptor:
         self.outside_callers = OutsideCallers(self.calls, self._places, self._board.counters, self._send_on)
         self._follows_calls = self._has_packet_faults = False
         self._end: Timer | None = None
-        self._faulted_ports: frozenset[str] = frozenset()
+        self._faulted_ports: tuple[frozenset[str], frozenset[str]] = frozenset(), frozenset()
         self._table.listeners.append(self._update_intercept_hook)
 
     def _update_intercept_hook(self) -> None:
@@ -114,23 +114,41 @@ class ContainerFaultInterceptor:
 
     def ports_subject_to_faults(self) -> frozenset[str]:
         """Return the ports that must stay off the fast path, for faults or because calls are followed."""
-        named = [set(fault.scope.containers) for fault in self._active_faults()]
-        if self.calls.readers.attached:
-            named.append(set())
-        ports = self._places.container_names_by_port() if named else {}
-        self._faulted_ports = frozenset(
-            port
-            for port, names in ports.items()
-            if any(not selected or selected.intersection(names) for selected in named)
-        ) | {port.name for port, _, _ in self.calls.relayed}
-        return self._faulted_ports
+        self._faulted_ports = self._find_faulted_ports()
+        return self._faulted_ports[0] | {port.name for port, _, _ in self.calls.relayed}
+
+    def _find_faulted_ports(self) -> tuple[frozenset[str], frozenset[str]]:
+        """Return the ports that faults keep off the fast path, and those that only plain faults name."""
+        faults, is_followed = self._active_faults(), bool(self.calls.readers.attached)
+        if not faults and not is_followed:
+            return frozenset(), frozenset()
+        excluded, plain = set(), set()
+        for port, names in self._places.container_names_by_port().items():
+            met = [one for one in faults if not one.scope.containers or {*one.scope.containers} & {*names}]
+            place = self._places.find_by_port(port) or NO_PLACE
+            # A container that joins the port's namespace must meet its faults from its first frame on.
+            may_change = names != place.names
+            if is_followed or any(may_change or not is_plain(one.kind, one.scope) for one in met):
+                excluded.add(port)
+            elif met:
+                plain.add(port)
+        return frozenset(excluded), frozenset(plain)
+
+    def faults_at_port(self, port: Port, direction: Direction) -> Applying:
+        """Return the faults that an empty IP packet meets at a container's port."""
+        place = self._places.find_by_port(port.name) if self._has_packet_faults else None
+        if place is None:
+            return ()
+        traffic = frame_traffic_attributes(direction, place, NO_PLACE, port, bytes(ETHERNET_BYTES))
+        return [(met, traffic) for met in self._table.faults_matching_traffic(traffic, self._clock.now())]
 
     def on_containers_changed(self) -> None:
         """Notify the listeners if a container change has altered the set of ports that faults affect."""
-        before = self._faulted_ports
-        if self.listeners and self._board.intercept is not None and self.ports_subject_to_faults() != before:
-            for listener in self.listeners:
-                listener()
+        if self.listeners and self._board.intercept is not None:
+            before, self._faulted_ports = self._faulted_ports, self._find_faulted_ports()
+            if self._faulted_ports != before:
+                for listener in self.listeners:
+                    listener()
 
     # -- finding a frame's containers and faults --------------------------------------------------
 

@@ -3,14 +3,11 @@
 Containers on the same network segment may use it, with these exceptions:
 
 - While an observer, such as a packet capture, must see every frame, no container of this node may use it.
-- A container that is the target of a fault may not use it.
-- Traffic between two nodes may not use it during a fault between them, unless the fault is plain loss, which
-  the kernel applies itself. While there is any observer, the switchboard applies even plain loss, so that
-  the observer sees the drops.
-- Traffic between two sites may not use it, because it must cross their link (node/sites).
+- Traffic in the scope of a fault may not use it, unless the fault is plain, which the kernel applies itself.
+  The same goes for the link between two sites (node/sites).
+- While there is any observer, the switchboard applies every loss, so that the observer sees the drops.
 - Traffic on bridges and to other nodes may not use it while the host's kernel forwards (node/host_kernel).
-- The host's NAT may not use it during a fault on published ports, and the real machine not during a fault on
-  its link.
+- The host's NAT may not use it during a fault on published ports.
 - The kernel does not encrypt. On an encrypted overlay it connects only hosts that encrypt with the same key.
 
 The result depends only on the node's current state. Listeners are notified when observers or faults change,
@@ -18,39 +15,32 @@ and when a node is dropped, but not when nodes join.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
-from itertools import filterfalse
 from typing import NamedTuple
 
-from ..datapath.drops import DropReason
 from ..datapath.segment import Port, Segment
 from ..datapath.switchboard import Switchboard
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Channel, Clock, Timer
+from ..model.delays import DelayTotals
 from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..swarm.address_book import LAN
-from .applier import FaultApplier
+from ..wire import esp, vxlan
 from .connections import ConnectionTracker, FlowId
 from .container_ports import ContainerFaultInterceptor
-from .faults import Direction, IpProtocol, TrafficAttributes, is_plain_loss
+from .fast_path_allowlist import NONE, AllowlistDraft, FastPathAllowlist, ImpairedPath
+from .faults import Direction, IpProtocol, TrafficAttributes
+from .kernel_effects import Effects, FaultOffloader
 from .kinds import PLANE_OF, Plane
 from .lan_link import FaultyLanLink
+from .runs import Applying
 from .table import FaultTable
 from .translations import LocatedTranslation, RouterSideFinder, Translation
 from .underlay import NodeAndNetworkNameLookup
 
-
-class LinkLossRates(NamedTuple):
-    """The packet loss that the kernel must apply to a network's frames to and from one peer node.
-
-    ``outgoing`` and ``incoming`` hold a (sequence number, loss rate) pair for each loss fault.
-    """
-
-    mtu: int
-    outgoing: tuple[tuple[int, float], ...]
-    incoming: tuple[tuple[int, float], ...]
+_DIRECTIONS = Direction.OUTGOING, Direction.INCOMING
 
 
 class TranslatingHost(NamedTuple):
@@ -61,38 +51,8 @@ class TranslatingHost(NamedTuple):
     link: FaultyLanLink
     list_offers: Callable[[], Iterable[list[Translation]]]
     """Returns the translations of each port whose connections the fast path may open."""
-    is_machine_in_other_site: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class FastPathAllowlist:
-    """The switchboard ports and peer nodes whose traffic a node allows on the fast path.
-
-    Peer nodes are identified by their underlay address.
-    """
-
-    ports: Mapping[str, tuple[str, bytes]] = field(default_factory=dict)
-    """Segment and hardware address of each port. The name of a segment is the same on all nodes."""
-    nodes: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By segment: the nodes with which its ports may exchange frames."""
-    lossy: Mapping[tuple[str, str], LinkLossRates] = field(default_factory=dict)
-    """The losses by segment and peer node. These peers are allowed only if the kernel applies the losses."""
-    isolated: Mapping[str, tuple[str, bytes]] = field(default_factory=dict)
-    """Like ``ports``, for those that reach only routers, as on docker_gwbridge."""
-    has_host_nat: bool = False
-    """Whether the kernel may apply the host's NAT."""
-
-    def allows_more_peers_than(self, earlier: FastPathAllowlist) -> bool:
-        """Return whether this allowlist permits traffic to a peer that the ``earlier`` one did not."""
-        more = (set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
-        return (
-            any(more)
-            or self.has_host_nat > earlier.has_host_nat
-            or not self.lossy.keys() <= earlier.lossy.keys()
-        )
-
-
-NONE = FastPathAllowlist()
+    offload_machine_link: Callable[[Direction, int], Effects | None] = lambda direction, mtu: ()
+    """Takes a direction and the MTU, and returns the effects of the link to the real machine's site."""
 
 
 @dataclass(eq=False, repr=False)
@@ -116,7 +76,9 @@ class FastPathPolicy:
         self.on_records_changed: Callable[[], None] = lambda: None
         """Called after each change in a store, which may have allowed more peers."""
         self.host: TranslatingHost | None = None
-        self.is_in_other_site: Callable[[str], bool] = lambda address: False
+        self.offload_link: Callable[[str, int, int], Effects | None] = lambda address, headers, mtu: ()
+        """Returns the effects of the link between sites that leads to a node (node/sites/links.py)."""
+        self._offloader = FaultOffloader(self._faults, self._board.counters)
         self._end: Timer | None = None
         self.allows_tunnels = True
         """Whether traffic to and from other nodes may use the fast path at all."""
@@ -149,14 +111,13 @@ class FastPathPolicy:
         """Record whether the fast path is out of date, so that frames on it may escape the newest faults."""
         self._faults.is_bypassed = is_bypassed
 
-    def record_kernel_packet_losses(self, number: int, matched: int, hits: int) -> None:
-        """Add the kernel's frame counts to the counters of the loss fault with sequence number ``number``.
+    def follow_delay_line(self, catch_up: Callable[[], None]) -> None:
+        """Have ``catch_up`` called before the node reports its delays or the traffic of its links."""
+        self._faults.lateness.catch_up = catch_up
 
-        ``matched`` frames were in the fault's scope, and ``hits`` of them were dropped.
-        """
-        self._faults.add_match_and_hit_counts(number, matched, hits)
-        if hits:
-            self._board.counters.count_segment_drops(DropReason.UNDERLAY_FAULT, "", hits)
+    def record_kernel_delays(self, totals: DelayTotals) -> None:
+        """Add the delays that the kernel has applied, and their lateness, to the node's measure."""
+        self._faults.lateness.add(totals, self._clock.now())
 
     @property
     def connection_tracker(self) -> ConnectionTracker:
@@ -180,7 +141,7 @@ class FastPathPolicy:
     ) -> None:
         """Register the fast path's callbacks with the fault table, the host and the existing balancers.
 
-        ``catch_up`` fetches the kernel's loss counters. ``offloads_changed`` is called when a router
+        ``catch_up`` fetches the counts of the kernel's effects. ``offloads_changed`` is called when a router
         changes which of its connections the kernel should forward.
         """
         self._faults.catch_up = catch_up
@@ -226,9 +187,8 @@ class FastPathPolicy:
         """Return the ports and peers that may use the fast path now."""
         if self._board.observers.need_all:
             return NONE
-        ports: dict[str, tuple[str, bytes]] = {}
-        isolated: dict[str, tuple[str, bytes]] = {}
-        nodes, lossy, disturbed = {}, {}, self._of_containers.ports_subject_to_faults()
+        allowed = AllowlistDraft()
+        disturbed = self._of_containers.ports_subject_to_faults()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the hosts' LAN: only NAT crosses it, because its switches must learn addresses
@@ -237,27 +197,66 @@ class FastPathPolicy:
                 has_parent = port.macvlan is not None or port.ipvlan is not None
                 is_special = has_parent or port.detour is not None
                 if port.up and not is_special and port.name not in disturbed:
-                    (isolated if port.isolated else ports)[port.name] = name, port.mac
-            fault_free = [self.address]
+                    allowed.add_port(port, name, self._path_at_port(port))
+            allowed.nodes[name] = [self.address]
             if segment.vtep is not None and self.allows_tunnels:
-                for peer in filterfalse(self.is_in_other_site, segment.vtep.peers):
-                    outgoing, incoming = self._faults_on_link(segment, peer)
-                    if not outgoing and not incoming:
-                        fault_free.append(peer)
-                    elif (losses := self._loss_rates_for_kernel(segment, outgoing, incoming)) is not None:
-                        lossy[name, peer] = losses
-            nodes[name] = tuple(fault_free)
+                self._allow_peers(allowed, segment, name)
         if self.host is None or not self.allows_tunnels or self._has_fault_on_ports():
-            return FastPathAllowlist(ports, nodes, lossy)
+            return allowed.finish(has_host_nat=False)
         lan, uplink = self.host.machine.lan, self.host.uplink
-        assert lan.vtep is not None, "the LAN joins the hosts"
-        nearby = filterfalse(self.is_in_other_site, lan.vtep.peers)
-        nodes[LAN] = tuple(peer for peer in nearby if not any(self._faults_on_link(lan, peer)))
-        is_machine_nearby = uplink.segment is not None and not self.host.is_machine_in_other_site
-        if is_machine_nearby and not self.host.link.disturbs_real_machine():
+        allowed.nodes[LAN] = []
+        self._allow_peers(allowed, lan, LAN)
+        if uplink.segment is not None and (path := self._path_of_real_machine(self.host)) is not None:
             name, _ = self._locate_mac(lan, uplink.mac)
-            ports[uplink.name], nodes[name] = (name, uplink.mac), ()
-        return FastPathAllowlist(ports, nodes, lossy, isolated, has_host_nat=True)
+            allowed.add_port(uplink, name, path)
+            allowed.nodes[name] = []
+        return allowed.finish(has_host_nat=True)
+
+    def _path_at_port(self, port: Port) -> ImpairedPath | None:
+        outgoing, incoming = (
+            self._offloader.offload(self._of_containers.faults_at_port(port, direction))
+            for direction in _DIRECTIONS
+        )
+        return self._join(port.mtu, [outgoing], [incoming])
+
+    def _path_of_real_machine(self, host: TranslatingHost) -> ImpairedPath | None:
+        """Return the path at the uplink's port. What the port sends is INCOMING for the host."""
+        mtu = host.machine.lan_port.mtu
+        from_host, to_host = (
+            [
+                self._offloader.offload(host.link.faults_of_real_machine(way)),
+                host.offload_machine_link(way, mtu),
+            ]
+            for way in _DIRECTIONS
+        )
+        return self._join(mtu, to_host[::-1], from_host)
+
+    def _allow_peers(self, allowed: AllowlistDraft, segment: Segment, name: str) -> None:
+        assert segment.vtep is not None, "it has peers"
+        mtu = min((port.mtu for port in segment.bridge.ports.values()), default=0)
+        header_bytes = vxlan.OVERHEAD_BYTES + (esp.OVERHEAD_BYTES if segment.vtep.is_encrypted else 0)
+        # Between sites, the hosts' LAN stands for a real network, which needs no tunnel.
+        link_header_bytes = 0 if segment.channel is Channel.CABLE else header_bytes
+        for peer in segment.vtep.peers:
+            link = self.offload_link(peer, link_header_bytes, mtu)
+            if self._faults.is_empty and link == ():
+                allowed.nodes[name].append(peer)
+                continue
+            outgoing, incoming = (
+                self._offloader.offload(self._faults_on_link(segment, peer, direction, header_bytes))
+                for direction in _DIRECTIONS
+            )
+            allowed.add_peer(name, peer, self._join(mtu, [outgoing, link], [incoming]))
+
+    def _join(
+        self, mtu: int, outgoing: Sequence[Effects | None], incoming: Sequence[Effects | None]
+    ) -> ImpairedPath | None:
+        """Return the path with these effects in a row; None if the switchboard must apply one of them."""
+        if None in outgoing or None in incoming:
+            return None
+        path = ImpairedPath(mtu, *(sum(filter(None, parts), ()) for parts in (outgoing, incoming)))
+        has_loss = any(offloaded.effect.loss for offloaded in (*path.outgoing, *path.incoming))
+        return None if has_loss and self._board.observers.emit is not None else path
 
     def is_lan_untouched(self) -> bool:
         """Return whether no fault and no observer can need a frame that ends at the host's own port."""
@@ -306,23 +305,10 @@ class FastPathPolicy:
             return f"vni {vtep.vni} key {ring.sending_key.tag}"
         return f"{self.address} {segment.id}"
 
-    def _loss_rates_for_kernel(
-        self, segment: Segment, outgoing: Sequence[FaultApplier], incoming: Sequence[FaultApplier]
-    ) -> LinkLossRates | None:
-        """Convert the faults on a link between nodes into loss rates for the kernel's fast path.
-
-        Return None if the switchboard must apply the faults instead, for example if one is not plain loss.
-        """
-        out, back = _plain_losses(outgoing), _plain_losses(incoming)
-        if self._board.observers.emit is not None or (len(out), len(back)) != (len(outgoing), len(incoming)):
-            return None
-        mtu = min((port.mtu for port in segment.bridge.ports.values()), default=0)
-        return LinkLossRates(mtu, out, back) if mtu else None
-
-    def _faults_on_link(self, segment: Segment, address: str) -> list[Sequence[FaultApplier]]:
-        """Return the [outgoing, incoming] faults on a network segment's link to the node at ``address``."""
-        if self._faults.is_empty:
-            return [(), ()]
+    def _faults_on_link(
+        self, segment: Segment, address: str, direction: Direction, header_bytes: int
+    ) -> Applying:
+        """Return the faults that an empty IP packet of a segment meets on its way to or from a node."""
         assert segment.vtep is not None, "it has peers"
         vni = segment.vtep.vni
         node, network = (
@@ -334,19 +320,15 @@ class FastPathPolicy:
         protocol, ports = (IpProtocol.ESP, ()) if is_esp else (IpProtocol.UDP, (self._board.data_port,))
         if segment.channel is not Channel.DATA:
             protocol, ports = None, ()
-        plane = PLANE_OF[segment.channel]
-        ways = [
-            TrafficAttributes(
-                plane, direction, node, 0, network, vni, None, self._faults.node, (), (), protocol, ports
-            )
-            for direction in (Direction.OUTGOING, Direction.INCOMING)
-        ]
-        return [self._faults.faults_matching_traffic(way, self._clock.now()) for way in ways]
-
-
-def _plain_losses(faults: Sequence[FaultApplier]) -> tuple[tuple[int, float], ...]:
-    return tuple(
-        (active.number, active.fault.kind.fast_path_loss_rate)
-        for active in faults
-        if is_plain_loss(active.fault.kind, active.fault.scope)
-    )
+        traffic = TrafficAttributes(
+            PLANE_OF[segment.channel],
+            direction,
+            node,
+            header_bytes,
+            network,
+            vni,
+            node=self._faults.node,
+            protocol=protocol,
+            ports=ports,
+        )
+        return [(met, traffic) for met in self._faults.faults_matching_traffic(traffic, self._clock.now())]

@@ -272,13 +272,13 @@ def is_hidden(fault_id: str) -> bool:
     return fault_id.startswith("hidden")
 
 
-def is_plain_loss(kind: Kind, scope: Scope) -> bool:
-    """Return whether a fault is plain loss: packet loss between hosts, without bursts or filters.
+def is_plain(kind: Kind, scope: Scope) -> bool:
+    """Return whether a fault is plain, so that the kernel's fast path can apply it by itself.
 
-    The kernel's fast path can apply such a fault by itself.
+    Besides its kind, that takes a scope which treats all frames of a container, or between two hosts, alike.
     """
-    is_of_hosts = Plane.CONTAINERS not in scope.planes and not scope.selects_packets
-    return kind.fast_path_loss_rate > 0 and is_of_hosts
+    has_filter = bool(scope.protocols or scope.ports) or scope.selects_containers_and_peers
+    return kind.kernel_effect is not None and not has_filter
 
 
 def peers_cut_off_from(node: str, groups: Sequence[Sequence[str]]) -> tuple[str, ...]:

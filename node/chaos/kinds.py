@@ -4,7 +4,7 @@ import math
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from ..interfaces import Channel
 from .planes import Plane as Plane
@@ -44,6 +44,16 @@ class Flows(StrEnum):
     """The data of all TCP connections. Handshakes and acknowledgments pass."""
 
 
+class KernelEffect(NamedTuple):
+    """What the kernel's fast path can do to frames: lose them at random, limit their rate, and delay them."""
+
+    loss: float = 0.0
+    bits_per_s: float = 0.0
+    """0 stands for no limit."""
+    queue_bytes: int = 0
+    delay_s: float = 0.0
+
+
 @dataclass(frozen=True)
 class Kind(ABC):
     """A kind of fault. Its fields are its parameters, and invalid values raise InvalidParameter."""
@@ -65,12 +75,12 @@ class Kind(ABC):
         """Whether the automatic checks excuse a program that loses its connections under this fault."""
 
     @property
-    def fast_path_loss_rate(self) -> float:
-        """The rate of random loss with which the kernel can stand in for the whole fault.
+    def kernel_effect(self) -> KernelEffect | None:
+        """The effect with which the kernel can stand in for the whole fault.
 
-        With 0, the kernel cannot, so the traffic in the fault's scope leaves the fast path.
+        With None, the kernel cannot, so the traffic in the fault's scope leaves the fast path.
         """
-        return 0.0
+        return None
 
     @property
     def rejects(self) -> bool:

@@ -3,7 +3,8 @@
 Those frames do not cross the underlay, where underlay.py applies the faults of the LAN to all others.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import replace as replace_fields
 from functools import partial
 
 from msgspec.structs import replace
@@ -21,8 +22,9 @@ from .delayed_sender import HELD_MAX
 from .effects import CombinedFaultEffect
 from .faults import Direction, Scope, TrafficAttributes
 from .frame_attributes import read_addresses_and_ports
-from .kinds import Mode, Plane
+from .kinds import Kind, Mode, Plane
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
+from .runs import Applying
 from .table import FaultTable
 from .underlay import ENCAPSULATION_BYTES, HEADERS_BYTES
 
@@ -42,15 +44,15 @@ class FaultyLanLink:
         self._line = DelayedCallbackQueue(clock)
         self._held = 0
 
-    def disturbs_real_machine(self) -> bool:
-        """Return whether a fault in force may apply to frames of the real machine."""
-        on_cable = [self._describe_on_cable(direction, b"", REAL_MACHINE) for direction in _OPPOSITE]
-        for active in self._table.list_active_faults(self._clock.now()):
-            scope = active.fault.scope
-            is_of_all_containers = Plane.CONTAINERS in scope.planes and not (scope.containers or scope.to)
-            if (scope.is_on_all_hosts and is_of_all_containers) or any(map(scope.applies_to, on_cable)):
-                return True
-        return False
+    def faults_of_real_machine(self, direction: Direction) -> Applying:
+        """Return the faults that may apply to the real machine's frames, as they see an empty one."""
+        views, met = self._describe(direction, bytes(HEADER_BYTES), is_client=True), []
+        for applier in self._table.faults_of_kind(Kind, self._clock.now()):
+            # A filter of protocols or ports lets the empty frame pass, but not all others.
+            scope = replace_fields(applier.fault.scope, protocols=(), ports=())
+            if (traffic := _view_in_scope(views, scope)) is not None:
+                met.append((applier, traffic))
+        return met
 
     def forward_frame(
         self, direction: Direction, frame: bytes, receiver: Receiver, sender: Receiver, *, is_client: bool
@@ -68,20 +70,13 @@ class FaultyLanLink:
             receiver(frame)
             return
         is_error = self._table.rejects and is_reset_or_icmp_error(frame)
-        views = [self._describe_on_cable(direction, frame, REAL_MACHINE if is_client else "")]
-        if is_client:
-            views.append(replace(views[0], direction=_OPPOSITE[direction], peer=self._table.node))
-            views.append(self._describe_at_container(_OPPOSITE[direction], frame))
+        views = self._describe(direction, frame, is_client=is_client)
         if tracked is not None or is_error:
             views = [
                 replace(view, tracked=tracked, is_error=is_error and view.direction is Direction.INCOMING)
                 for view in views
             ]
-
-        def describe_for(scope: Scope) -> TrafficAttributes | None:
-            return next(filter(scope.applies_to, views if scope.is_on_all_hosts else views[:1]), None)
-
-        treated = self._table.apply_to_frame(frame, describe_for, now)
+        treated = self._table.apply_to_frame(frame, partial(_view_in_scope, views), now)
         if treated[0][1].mode is None:
             connections.record_new_connection(tracked, now)
         for part, treatment in treated:
@@ -98,6 +93,14 @@ class FaultyLanLink:
                 self._send_error(refusal(part, only_tcp=not is_client), sender)
                 if treatment.resets_receiver:
                     self._send_error(build_reset_for_receiver(part), receiver)
+
+    def _describe(self, direction: Direction, frame: bytes, *, is_client: bool) -> list[TrafficAttributes]:
+        """Return a frame as this host sees it, and also as a client's own host and container would."""
+        views = [self._describe_on_cable(direction, frame, REAL_MACHINE if is_client else "")]
+        if is_client:
+            views.append(replace(views[0], direction=_OPPOSITE[direction], peer=self._table.node))
+            views.append(self._describe_at_container(_OPPOSITE[direction], frame))
+        return views
 
     def _describe_on_cable(self, direction: Direction, frame: bytes, peer: str) -> TrafficAttributes:
         size = len(frame) + ENCAPSULATION_BYTES + HEADERS_BYTES
@@ -139,3 +142,7 @@ class FaultyLanLink:
 
         self._held += segment_count(frame)
         self._line.schedule_callback(due, release_held)
+
+
+def _view_in_scope(views: Sequence[TrafficAttributes], scope: Scope) -> TrafficAttributes | None:
+    return next(filter(scope.applies_to, views if scope.is_on_all_hosts else views[:1]), None)

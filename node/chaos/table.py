@@ -116,7 +116,7 @@ class FaultTable:
         self.is_bypassed = False
         """Whether the kernel's fast path may still bypass the newest faults (fast_path_policy.py)."""
         self.catch_up: Callable[[], None] = lambda: None
-        """Fetches the counts of the losses that the kernel applies, which otherwise lag by a second."""
+        """Fetches the counts of the faults that the kernel applies, which otherwise lag by a second."""
         self.ways: set[tuple[Plane, Direction]] = set()
         """The planes and directions that a fault may apply to. Other frames need not be described."""
         self.rejects = False

@@ -1,6 +1,6 @@
 """Frame counters of a node. Tests and invariants verify this conservation equation:
 
-    transmitted + received + copies + passed_in
+    transmitted + received + copies + passed_in + dropped_in_kernel
         =  delivered + encapsulated + answered + dropped on the way + held + passed_out
 
 Every frame either goes on or is counted under exactly one reason. Frames that a stack drops after
@@ -58,6 +58,8 @@ class Counters:
     """Frames that real containers sent on the fast path. The kernel counts up to 64 KB as one."""
     passed_in: int = 0
     """Frames received on the fast path. Both are included in ``transmitted`` and ``delivered``."""
+    dropped_in_kernel: int = 0
+    """The drops "on the way" that the fast path has made. Their frames are already in ``passed_out``."""
     held: int = 0
     """Frames that a container fault is currently delaying."""
     drops: dict[tuple[str, DropReason], int] = field(default_factory=dict)
@@ -78,6 +80,13 @@ class Counters:
         self.passed_out += sent
         self.delivered += received
         self.passed_in += received
+
+    def count_fast_path_drops(self, name: DropReason, packets: int) -> None:
+        """Count packets that were dropped on the kernel's fast path."""
+        if packets:
+            self.count_segment_drops(name, "", packets)
+            if name in SWITCHBOARD_DROPS:
+                self.dropped_in_kernel += packets
 
     def record_drop(self, name: DropReason, frames: int = 1) -> None:
         """Count frames that a sandbox's network stack or an injected fault has dropped.
@@ -151,4 +160,5 @@ class Counters:
         """Return how many frames the counters fail to account for. Anything but 0 indicates a bug."""
         dropped = sum(count for (_, drop), count in self.drops.items() if drop in SWITCHBOARD_DROPS)
         done = self.delivered + self.encapsulated + self.answered + dropped + self.held + self.passed_out
-        return abs(self.transmitted + self.received + self.copies + self.passed_in - done)
+        begun = self.transmitted + self.received + self.copies + self.passed_in + self.dropped_in_kernel
+        return abs(begun - done)

@@ -56,6 +56,8 @@ class DropReason(StrEnum):
     # at the interface of a real container
     INTERFACE_REFUSED = "interface_refused"
     INTERFACE_OVERRUN = "interface_overrun"
+    # in the delay line of the fast path
+    DELAY_LINE_FULL = "delay_line_full"
     # by the rules of a host between its networks
     FORWARDING_OFF = "forwarding_off"
     ISOLATED_NETWORKS = "isolated_networks"
@@ -171,6 +173,9 @@ EXPLANATIONS: dict[DropReason, str] = {
     DropReason.MARTIAN: "a packet with an address that cannot come from there",
     DropReason.INTERFACE_REFUSED: "the interface of a real container refused it: it is full or down",
     DropReason.INTERFACE_OVERRUN: "a real container sent more at once than its host could read",
+    DropReason.DELAY_LINE_FULL: (
+        "more packets came at once than the kernel could delay: raise net.core.rmem_max"
+    ),
     DropReason.FORWARDING_OFF: "a packet for another host, and this sandbox has IP forwarding off",
     DropReason.ISOLATED_NETWORKS: "networks of one host are isolated from each other",
     DropReason.INTERNAL_NETWORK: "the network is internal: nothing leaves it or comes in",

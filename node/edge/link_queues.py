@@ -1,4 +1,4 @@
-"""Shares the queues of the links between sites among the nodes of one machine, through a mapped file.
+"""Shares the queues of the links between sites among the nodes and the delay line, through a mapped file.
 
 A queue is a single number: the monotonic time at which it is empty. Nodes read and write it without a lock,
 because a node that is frozen while it holds a lock would stop the others. If two nodes update a queue within
@@ -11,7 +11,6 @@ import os
 from pathlib import Path
 
 from ..errors import Unavailable
-from ..interfaces import LinkQueueTimes
 from ..topology import SITES_MAX
 
 FILE_NAME = "link-queues"
@@ -21,7 +20,7 @@ _HEADER_BYTES = 64
 _FILE_BYTES = _HEADER_BYTES + 8 * SITES_MAX * SITES_MAX
 
 
-def open_link_queues(directory: Path) -> LinkQueueTimes:
+def open_link_queues(directory: Path) -> memoryview[float]:
     """Map the file in the directory that all hosts of a cluster share. Raises Unavailable."""
     path = directory / FILE_NAME
     try:
@@ -33,7 +32,7 @@ def open_link_queues(directory: Path) -> LinkQueueTimes:
                 file.seek(0)  # the times of another boot mean nothing
                 file.write(header.ljust(_FILE_BYTES, b"\0"))
                 file.truncate()
-            mapped = mmap.mmap(file.fileno(), _FILE_BYTES)
+            mapped = mmap.mmap(file.fileno(), _FILE_BYTES, trackfd=False)
             fcntl.flock(file, fcntl.LOCK_UN)  # the mapping keeps the file open
     except OSError as error:
         raise Unavailable(

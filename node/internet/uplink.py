@@ -10,6 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ..chaos.faults import Direction
+from ..chaos.kernel_effects import Effects
 from ..chaos.lan_link import FaultyLanLink, Receiver
 from ..chaos.refusals import refusal
 from ..config import NodeConfig
@@ -67,6 +68,10 @@ class LanUplink:
             receive = partial(self.site_link.forward_frame, Direction.OUTGOING, receive)
         self._real_machine = station._replace(receive=receive)
         self._plug()
+
+    def offload_site_link(self, direction: Direction, mtu: int) -> Effects | None:
+        """Return the effects of the link to or from the real machine's site; None if the kernel lacks one."""
+        return () if self.site_link is None else self.site_link.offload(direction, mtu)
 
     def _arrive_at_machine(self, receive: Receiver, frame: bytes) -> None:
         if self.site_link is not None:

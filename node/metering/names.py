@@ -21,8 +21,8 @@ class NamedFlow(NamedTuple):
 class FlowNamer:
     """Names flows so that each packet counts once, although several ports see it.
 
-    A packet counts where it arrives. The fast path loses nothing behind its NAT, so there a request to a
-    service's address or a published port counts while it still has these addresses.
+    A packet counts where it arrives. On the fast path, a request to a service's address or a published port
+    counts before the NAT, while it still has these addresses. Only a full link can lose it after that.
     """
 
     def __init__(

@@ -14,7 +14,8 @@ from ..chaos.faults import Direction, Fault, Scope, TrafficAttributes
 from ..chaos.impairments.link import QUEUE_BYTES_MAX, Bandwidth, Delay, MtuLimit
 from ..chaos.impairments.packet_fault import PacketFault
 from ..chaos.impairments.selective import Loss
-from ..chaos.kinds import Plane
+from ..chaos.kernel_effects import Effects, KernelCounts, OffloadedEffect
+from ..chaos.kinds import KernelEffect, Plane
 from ..chaos.lateness import LatenessMeter
 from ..chaos.runs import TreatedParts, apply_faults_to_frame
 from ..datapath.counters import Counters
@@ -87,6 +88,20 @@ class NodeParts:
     """Given the current time, returns when the frame that is being forwarded left its container."""
 
 
+@dataclass(frozen=True, slots=True)
+class _LinkAccount:
+    """Takes the kernel's counts for one effect of a link."""
+
+    direction: LinkDirection
+    reason: DropReason
+
+    def add(self, counts: KernelCounts) -> None:
+        self.direction.add_kernel_counts(counts, self.reason)
+
+    def share_queue(self, queues: LinkQueueTimes, place: int) -> None:
+        """Do nothing, because the fast path uses the queue that the nodes share."""
+
+
 class LinkDirection:
     """Applies one direction of a link to the packets that this node puts on it, and counts those it gets."""
 
@@ -98,13 +113,14 @@ class LinkDirection:
     def set_link(self, link: Link, topology: Topology) -> None:
         """Apply ``link`` to all further packets. Raises InvalidParameter."""
         self.link, queues = link, self._parts.queues
+        self._place = topology.links.index(link)
         self._appliers: list[FaultApplier] = []
         self._dropping: list[tuple[FaultApplier, DropReason]] = []
         """The impairments for which each hit is a drop."""
         for kind in build_impairments(link, topology):
             lasting = Fault("link", kind, Scope(), 0.0, math.inf)
             if isinstance(kind, Bandwidth):
-                applier: FaultApplier = _SharedQueueApplier(lasting, queues, topology.links.index(link))
+                applier: FaultApplier = _SharedQueueApplier(lasting, queues, self._place)
             else:
                 applier = FaultApplier(lasting, 0)
             self._appliers.append(applier)
@@ -132,6 +148,38 @@ class LinkDirection:
         if dropped:
             self._count_drops(dropped)
         return carried
+
+    def offload(self, header_bytes: int, mtu: int) -> Effects | None:
+        """Return the effects with which the kernel stands in for the link; None if it cannot.
+
+        The IP packets are at most ``mtu`` bytes long, and ``header_bytes`` longer on the link.
+        """
+        loss, passage = KernelEffect(), KernelEffect()
+        for applier in self._appliers:
+            kind = applier.fault.kind
+            if isinstance(kind, MtuLimit) and mtu + header_bytes <= kind.mtu:
+                continue
+            if (effect := kind.kernel_effect) is None:
+                return None
+            if effect.loss:
+                loss = effect
+            elif effect.bits_per_s:
+                passage = effect
+            else:
+                passage = passage._replace(delay_s=effect.delay_s)
+        # Even an ideal link has an effect, which counts its traffic.
+        account = _LinkAccount(self, DropReason.LINK_QUEUE_FULL)
+        effects = (OffloadedEffect(passage, account, header_bytes, self._place),)
+        if loss.loss:
+            return OffloadedEffect(loss, _LinkAccount(self, DropReason.LINK_LOSS), header_bytes), *effects
+        return effects
+
+    def add_kernel_counts(self, counts: KernelCounts, reason: DropReason) -> None:
+        """Count the packets that the kernel has carried over the link, or dropped for ``reason``."""
+        self._packets += counts.arrived
+        self._bytes += counts.arrived_bytes
+        self._drops += counts.dropped
+        self._parts.counters.count_fast_path_drops(reason, counts.dropped)
 
     def count_arrival(self, frame: bytes, extra_bytes: int) -> None:
         """Count a frame that has got across, and past the faults of the host at the other end."""
@@ -218,6 +266,7 @@ class SiteLinks:
 
     def list_traffic(self) -> Iterator[LinkTraffic]:
         """Yield the counters of the links that this node has used."""
+        self.parts.lateness.catch_up()
         for direction in self._directions.values():
             if (traffic := direction.traffic).packets or traffic.drops:
                 yield traffic

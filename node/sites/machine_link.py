@@ -6,6 +6,7 @@ from functools import partial
 from ..chaos.delay_line import DelayedCallbackQueue
 from ..chaos.delayed_sender import HELD_MAX
 from ..chaos.faults import Direction
+from ..chaos.kernel_effects import Effects
 from ..datapath.drops import DropReason
 from ..datapath.vtep import flow_hash
 from ..wire.ethernet import HEADER_BYTES
@@ -39,6 +40,12 @@ class MachineLink:
             else:
                 self._held += segment_count(part)
                 self._line.schedule_callback(effect.due, partial(self._release, effect.due, receiver, part))
+
+    def offload(self, direction: Direction, mtu: int) -> Effects | None:
+        """Return the effects with which the kernel stands in for one direction; None if it cannot."""
+        link = self._directions[direction]
+        assert link is not None, "the machine lies in another site"
+        return link.offload(0, mtu)
 
     def count_arrival(self, direction: Direction, frame: bytes) -> None:
         """Count a frame that has passed both the link and the faults."""

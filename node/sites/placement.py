@@ -6,6 +6,7 @@ from msgspec.structs import force_setattr
 
 from shoal.kvstore.store import Store
 
+from ..chaos.kernel_effects import Effects
 from ..config import NodeConfig
 from ..errors import InvalidParameter
 from ..interfaces import Channel, ControlRpcTransport, Underlay
@@ -27,6 +28,7 @@ class SitePlacement:
         self._links = None if config.topology is None else SiteLinks(config.topology, config.name, parts)
         self._underlay: LinkedUnderlay | None = None
         self._config = config
+        self.on_links_changed: Callable[[], None] = lambda: None
 
     def change_links(self, topology: Topology) -> None:
         """Take the links of a topology with the same sites. Raises InvalidParameter and Conflict."""
@@ -36,6 +38,7 @@ class SitePlacement:
             raise InvalidParameter(problem)
         self._links.change_links(topology)
         force_setattr(self._config, "topology", topology)  # all parts of the node share this one object
+        self.on_links_changed()
 
     def wrap_store(self, store: Store) -> Store:
         """Return the swarm's store at its distance from this node."""
@@ -74,9 +77,9 @@ class SitePlacement:
             return None
         return MachineLink(self._links)
 
-    def is_in_other_site(self, underlay_address: str) -> bool:
-        """Return whether a link lies between this node and the node at an address."""
-        return self._underlay is not None and self._underlay.is_in_other_site(underlay_address)
+    def offload_link(self, underlay_address: str, header_bytes: int, mtu: int) -> Effects | None:
+        """Return the effects of the link to the node at an address, as LinkDirection.offload() does."""
+        return () if self._underlay is None else self._underlay.offload(underlay_address, header_bytes, mtu)
 
     @property
     def held(self) -> int:

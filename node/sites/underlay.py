@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from ..chaos.delayed_sender import DelayedSender
+from ..chaos.kernel_effects import Effects
 from ..chaos.senders import MARK
 from ..chaos.underlay import ENCAPSULATION_BYTES, ESP_HEADERS_BYTES, HEADERS_BYTES
 from ..datapath.drops import DropReason
@@ -34,6 +35,11 @@ class LinkedUnderlay:
     def is_in_other_site(self, address: str) -> bool:
         """Return whether a link lies between this node and the node at an underlay address."""
         return self._links.site_of(self._name_of(address)) != self._links.site
+
+    def offload(self, address: str, header_bytes: int, mtu: int) -> Effects | None:
+        """Return the effects of the link to the node at an address, as LinkDirection.offload() does."""
+        link = self._links.link_to(self._links.site_of(self._name_of(address)))
+        return () if link is None else link.offload(header_bytes, mtu)
 
     def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
         if not self.is_in_other_site(destination):

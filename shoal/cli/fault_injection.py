@@ -32,7 +32,8 @@ from shoal.docker import api
 from shoal.docker.api.client import EngineClient
 from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.durations import span
-from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
+from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain
+from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import InvalidParameter
@@ -223,8 +224,10 @@ def inject_and_print_fault(
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
-        is_plain = all(is_plain_loss(injection.kind, injection.scope) for _, injection in node_injections)
-        warn_of_slow_path(cluster, is_plain_loss=is_plain)
+        if not all(is_plain(injection.kind, injection.scope) for _, injection in node_injections):
+            warn_of_slow_path(cluster)
+        elif any(isinstance(injection.kind, Loss) for _, injection in node_injections):
+            warn_of_slow_path(cluster, is_plain_loss=True)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     print_next_step(command if command.startswith("docker ") else suggested_command(command, name), why)
 

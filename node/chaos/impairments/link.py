@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from ...errors import InvalidParameter
 from ..durations import check_delay, span
 from ..effects import CombinedFaultEffect
-from ..kinds import FRAME_PLANES, TRAFFIC_PLANES, Mode
+from ..kinds import FRAME_PLANES, TRAFFIC_PLANES, KernelEffect, Mode
 from .packet_fault import Harm, Packet, PacketFault, Stage
 
 BITS_PER_S_MIN = 1_000.0
@@ -17,6 +17,18 @@ MTU_MIN = 68
 MTU_MAX = 65_535
 BURST_S = 0.001
 """Under a bandwidth limit, segments stay in one super-frame only if sending them takes at most this long."""
+KERNEL_DELAY_S_MAX = 1.0
+"""A frame that waits in the kernel meets no fault that begins meanwhile, so longer delays stay outside."""
+
+
+def leaving_time(
+    arrives: float, empty_at: float, size: int, bits_per_s: float, queue_bytes: int
+) -> float | None:
+    """Return when a packet has passed a queue that is empty at ``empty_at``; None if it finds no room."""
+    wait = max(0.0, empty_at - arrives)
+    if wait * bits_per_s / 8 + size > queue_bytes:
+        return None
+    return arrives + wait + size * 8 / bits_per_s
 
 
 @dataclass(frozen=True)
@@ -43,6 +55,12 @@ class Delay(PacketFault):
     @property
     def ordered_delay_s(self) -> float:
         return self.delay_s + self.jitter_s if self.jitter_s else 0.0
+
+    @property
+    def kernel_effect(self) -> KernelEffect | None:
+        if self.jitter_s or self.delay_s > KERNEL_DELAY_S_MAX:
+            return None
+        return KernelEffect(delay_s=self.delay_s)
 
     def apply(self, effect: CombinedFaultEffect, packet: Packet) -> CombinedFaultEffect:
         sent_at = packet.active.sent_at(packet.now)
@@ -85,13 +103,15 @@ class Bandwidth(PacketFault):
         """Describe the bandwidth limit and its queue size for users."""
         return f"traffic is limited to {self.bits_per_s / 1e6:g} Mbit/s (queue of {self.queue_bytes} bytes)"
 
+    @property
+    def kernel_effect(self) -> KernelEffect:
+        return KernelEffect(bits_per_s=self.bits_per_s, queue_bytes=self.queue_bytes)
+
     def apply(self, effect: CombinedFaultEffect, packet: Packet) -> CombinedFaultEffect:
-        arrives = max(packet.now, effect.due)
-        wait = max(0.0, packet.link_state - arrives)  # the state is the time at which the queue is empty
-        size = packet.wire_bytes * effect.copies
-        if wait * self.bits_per_s / 8 + size > self.queue_bytes:
+        arrives, size = max(packet.now, effect.due), packet.wire_bytes * effect.copies
+        leaves = leaving_time(arrives, packet.link_state, size, self.bits_per_s, self.queue_bytes)
+        if leaves is None:
             return replace(effect, mode=Mode.DROP)
-        leaves = arrives + wait + size * 8 / self.bits_per_s
         packet.link_state = leaves
         return effect.with_delivery_time(leaves, packet.now)
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from ...errors import InvalidParameter
 from ..durations import check_delay, span
 from ..effects import CombinedFaultEffect
-from ..kinds import FRAME_PLANES, TRAFFIC_PLANES, Mode
+from ..kinds import FRAME_PLANES, TRAFFIC_PLANES, KernelEffect, Mode
 from .packet_fault import Harm, Packet, SelectiveFault, Stage
 
 BURST_MAX = 10_000.0
@@ -72,8 +72,8 @@ class Loss(SelectiveFault):
         return replace(effect, mode=Mode.DROP)
 
     @property
-    def fast_path_loss_rate(self) -> float:
-        return self.rate if self.burst == 1 else 0.0
+    def kernel_effect(self) -> KernelEffect | None:
+        return KernelEffect(loss=self.rate) if self.burst == 1 else None
 
     def stops_all_traffic(self, start: float, now: float) -> bool:
         return self.rate == 1

@@ -9,9 +9,11 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from .pairs import (
+    Effect,
     ForwardingRequest,
-    Loss,
+    ImpairedLink,
     Neighbor,
+    Port,
     RequestedForwardingEntry,
     StatedTranslation,
     interfaces_by_segment_and_mac,
@@ -26,15 +28,36 @@ Step = tuple[str, StatedTranslation]
 
 
 class Passage(NamedTuple):
-    """The losses that a frame meets on its way, in their order."""
+    """The effects that a frame meets on its way."""
 
-    losses: tuple[tuple[Loss, ...], ...] = ()
+    sides: tuple[tuple[Effect, ...], ...] = ()
+    """Those of each port and node, in their order."""
     mtu: int = 0
-    """The link's MTU if it has losses in either direction, else 0. A longer frame is a super-frame."""
+    """The way's MTU if it has effects in either direction, else 0. A longer frame is a super-frame."""
 
     def followed_by(self, other: Passage) -> Passage:
         """Return the passage of two links in a row."""
-        return Passage(self.losses + other.losses, min(filter(None, (self.mtu, other.mtu)), default=0))
+        return Passage(self.sides + other.sides, min(filter(None, (self.mtu, other.mtu)), default=0))
+
+    @property
+    def is_possible(self) -> bool:
+        """Whether the kernel can apply it. Its losses come first, so a lost frame loads no bandwidth."""
+        has_bandwidth = False
+        for side in self.sides:
+            for effect in side:
+                if effect.loss and has_bandwidth:
+                    return False
+                has_bandwidth |= effect.bits_per_s > 0
+        return True
+
+
+def between_ports(sender: Port, between: Passage, receiver: Port) -> Passage:
+    """Return a passage with the effects of the ports at its ends."""
+    leaving, arriving = (
+        Passage((side,) if side else (), port.mtu)
+        for port, side in ((sender, sender.outgoing), (receiver, receiver.incoming))
+    )
+    return leaving.followed_by(between).followed_by(arriving)
 
 
 class Chain(NamedTuple):
@@ -54,11 +77,6 @@ class ChainFinder:
         self._statements = statements
         self.places = interfaces_by_segment_and_mac(statements)
         self._wanted = {wanted for statement in statements.values() for wanted in statement.wanted}
-        self._lossy = {
-            (node, link.segment, link.node): link
-            for node, statement in statements.items()
-            for link in statement.lossy
-        }
         self._by_arrival: dict[tuple[object, ...], list[StatedTranslation]] = {}
         for node, statement in statements.items():
             for stated in statement.translations:
@@ -72,13 +90,17 @@ class ChainFinder:
             return None
         if node == other:
             return Passage()
-        out, back = self._lossy.get((node, segment, other)), self._lossy.get((other, segment, node))
+        out, back = self._impaired_link(node, segment, other), self._impaired_link(other, segment, node)
         if not (out or permits_lossless_forwarding(self._statements[node], segment, other)):
             return None
         if not (back or permits_lossless_forwarding(self._statements[other], segment, node)):
             return None
-        losses = tuple(filter(None, (out.outgoing if out else (), back.incoming if back else ())))
-        return Passage(losses, min((link.mtu for link in (out, back) if link), default=0))
+        sides = tuple(filter(None, (out.outgoing if out else (), back.incoming if back else ())))
+        return Passage(sides, min((link.mtu for link in (out, back) if link), default=0))
+
+    def _impaired_link(self, node: str, segment: str, other: str) -> ImpairedLink | None:
+        links = self._statements[node].impaired
+        return next((link for link in links if link.segment == segment and other in link.nodes), None)
 
     def find_chains(self) -> Iterator[list[Chain]]:
         """Yield the chain of each connection, and for each offered port the chains to all its servers."""
@@ -114,10 +136,22 @@ class ChainFinder:
             back=back.followed_by(chain.back),
         )
         if interface := self._interface_of(server, stated.source.mac, node):
-            return [] if _has_narrow_link(chain) else [chain._replace(server_interface=interface)]
+            return self._finish(chain._replace(server_interface=interface))
         key = server.segment, (node, *stated.source.ends), (server.node, *server.peer.ends)
         branches = [self._extend(chain, server.node, later) for later in self._by_arrival.get(key, ())]
         return [whole for branch in branches for whole in branch] if all(branches) else []
+
+    def _finish(self, chain: Chain) -> list[Chain]:
+        """Return a complete chain with the effects of its ends; nothing if the kernel cannot carry it."""
+        client = self._statements[chain.steps[0][1].client.node].ports[chain.client_interface]
+        server = self._statements[chain.steps[-1][1].server.node].ports[chain.server_interface]
+        there, back = between_ports(client, chain.there, server), between_ports(server, chain.back, client)
+        if _has_narrow_link(chain) or not there.is_possible or not back.is_possible:
+            return []
+        if there.mtu:  # TCP fits its segments to the narrowest link, even to one without effects
+            mtu = min(side.mtu for _, stated in chain.steps for side in (stated.client, stated.server))
+            there, back = there._replace(mtu=min(mtu, there.mtu)), back._replace(mtu=min(mtu, back.mtu))
+        return [chain._replace(there=there, back=back)]
 
 
 def _has_narrow_link(chain: Chain) -> bool:

@@ -27,13 +27,15 @@ import msgspec
 
 from shoal.system.machine import timeouts
 
-from ...chaos.fast_path_policy import NONE, FastPathPolicy
+from ...chaos.fast_path_allowlist import NONE
+from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...keeper import messages
 from ...metering.meter import FlowMeter
 from ...stack.interface import TrafficCounter
 from ..sockets.link_state import CarrierProbe
 from ..veth.wire import VethFrameRelay
+from .delays.cells import CellTable, map_cells
 from .flow_counts import FastPathFlowReader
 from .heartbeats import PERMISSION_S, HeartbeatResponder
 from .interface_counters import read_interface_counters
@@ -67,10 +69,13 @@ class FastPathConnection:
         self.number: int = greeting["number"]
         self.remedy: str = greeting["lacking"]
         self.has_ways: bool = greeting["has_ways"]
-        """Whether this kernel lets the fast path apply loss and NAT."""
+        """Whether this kernel lets the fast path apply effects."""
+        self.has_nat: bool = greeting["has_nat"]
         self.limit: str = greeting["limit"]
-        """Why the fast path cannot carry connections to services and published ports; "" if it can."""
-        self.user, self.network, totals = opened
+        """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
+        self.user, self.network, totals, cells = opened
+        self.cells = map_cells(cells)
+        os.close(cells)
         self.totals = socket.socket(fileno=totals)
         """Reads the counters of the interfaces in the fast path's namespace."""
         self.heartbeats: HeartbeatResponder | None = None
@@ -97,10 +102,10 @@ class FastPathConnection:
         except OSError:
             connection.close()
             raise
-        fast_path = cls(connection, greeting, opened[:3])
-        if len(opened) > 3:
+        fast_path = cls(connection, greeting, opened[:4])
+        if len(opened) > 4:
             fast_path.heartbeats = HeartbeatResponder(
-                socket.socket(fileno=opened[3]), CarrierProbe(node).has_carrier
+                socket.socket(fileno=opened[4]), CarrierProbe(node).has_carrier
             )
         return fast_path
 
@@ -152,8 +157,14 @@ class FastPathClient:
     def __post_init__(self) -> None:
         """Start to read the fast path's responses and counters. This needs a running event loop."""
         self._statements = ForwardingRequestBuilder(
-            self._fast_path_policy, self._wires, self._fast_path.number, not self._fast_path.limit
+            self._fast_path_policy,
+            self._wires,
+            self._fast_path.number,
+            CellTable(self._fast_path.cells, self._counters),
+            self._fast_path.has_ways,
+            self._fast_path.has_nat,
         )
+        self._fast_path_policy.follow_delay_line(self._statements.read_delay_line_counts)
         self._flows = FastPathFlowReader(self._meter, self._wires, self.schedule_forwarding_request)
         self._permitted = self._applied = NONE
         """The permission in the last statement sent, and the permission in the last statement answered."""
@@ -207,14 +218,14 @@ class FastPathClient:
             return self._asked + 1
         permission = self._permitted = self._fast_path_policy.current_allowlist()
         self._asked += 1
-        statement = self._statements.build_lossless_request(self._asked, permission)
+        statement = self._statements.build_request(self._asked, permission)
         if self._fast_path.has_ways:
             self._fast_path_policy.register_callbacks(
-                self._fetch_loss_counts, None if self._fast_path.limit else self.schedule_forwarding_request
+                self._fetch_counts, self.schedule_forwarding_request if self._fast_path.has_nat else None
             )
-            if not self._fast_path.limit:
+            if self._fast_path.has_nat:
                 statement = self._statements.add_translations(statement, permission)
-            statement = self._statements.add_loss_faults(statement, permission)
+            statement = self._statements.add_impaired_links(statement, permission)
         statement = self._flows.add_question(statement)
         self._stated, self._asked_at = statement, time.monotonic()
         self._check_allowlist_soon()
@@ -243,12 +254,13 @@ class FastPathClient:
             self._fast_path_policy.set_frames_may_escape_faults(True)
             self._giving_up = self._loop.call_later(0, self._disconnect_at_deadline, timeouts.Deadline())
 
-    def _fetch_loss_counts(self) -> None:
-        """Ask the fast path process how many frames the kernel has dropped for packet loss faults.
+    def _fetch_counts(self) -> None:
+        """Bring the counts of the effects that the kernel applies up to date.
 
-        Blocks for up to BLOCK_S seconds until the response arrives.
+        For losses, this blocks for up to BLOCK_S seconds, until the fast path process has answered.
         """
-        if self._stated.lossy and not self.is_closed:
+        self._statements.read_delay_line_counts()
+        if self._stated.ids_counted_by_rules and not self.is_closed:
             self._wait_for_response(self._send_forwarding_request())
 
     def _wait_for_response(self, number: int) -> bool:
@@ -336,7 +348,7 @@ class FastPathClient:
             self._may_allow_more = False
             if self._fast_path_policy.current_allowlist().allows_more_peers_than(self._permitted):
                 self.schedule_forwarding_request()
-        if self._stated.lossy or (
+        if self._stated.ids_counted_by_rules or (
             self._statements.has_connections and self._statements.should_request_idle_times
         ):
             self.schedule_forwarding_request()  # its response has the counts
@@ -346,6 +358,7 @@ class FastPathClient:
 
         The node never sees these frames, so it compares its own counts with the kernel's interface counters.
         """
+        self._statements.read_delay_line_counts()
         for index, end in self._wires.ends.items():
             if (outer := read_interface_counters(self._fast_path.totals, index)) is None:
                 continue
@@ -382,7 +395,7 @@ class FastPathClient:
         self.on_loopback_permission(False)
         self._wires.noticed = None
         self._fast_path_policy.connection_tracker.set_fast_path(is_present=False)
-        self._fast_path_policy.register_callbacks(self._fetch_loss_counts, None)
+        self._fast_path_policy.register_callbacks(self._fetch_counts, None)
         with suppress(ValueError):
             self._fast_path_policy.listeners.remove(self.send_forwarding_request_now)
         self._loop.remove_reader(self._fast_path.socket.fileno())

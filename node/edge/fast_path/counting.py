@@ -2,11 +2,14 @@
 
 The rules exist only during that time, and change no frame's way. Frames without NAT are counted where they
 are forwarded. Frames with NAT are counted before and after it, so that one of the two has the client's view.
+Frames with a delay count as arrived when they return from the delay line.
 """
 
 import re
+import socket
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...keeper.nftables import NftCommandRunner
@@ -17,13 +20,23 @@ FLOWS_MAX = 8192
 """The size of each set. A full set has missed frames, so its totals are withheld."""
 FRESH_S = 0.3
 """One reading of the sets serves all nodes for this long."""
-CHAINS = f"add chain {TABLE} forwarded\nadd chain {TABLE} lost\nadd rule {TABLE} lost drop"
-"""These always exist. The first is empty, and the second only drops, unless frames are counted."""
+CHAINS = f"""
+add chain {TABLE} forwarded
+add chain {TABLE} delayed
+add chain {TABLE} lost
+add chain {TABLE} lost_delayed
+add rule {TABLE} lost drop
+add rule {TABLE} lost_delayed drop
+"""
+"""These always exist. They are empty, or only drop, unless frames are counted."""
 COUNT_FORWARDED, COUNT_AND_DROP = "jump forwarded", "goto lost"
+COUNT_DELAYED, COUNT_AND_DROP_DELAYED = "jump delayed", "goto lost_delayed"
+"""For frames that return from the delay line. Their mark must be the number of their receiver."""
 
 _NAT_TABLE = "ip shoal_counts"
+_RECEIVER = "meta mark"
 _ELEMENT = re.compile(
-    r'("[^"]+"|\d+) \. ([\w:.]+) \. ([\w:.]+)(?: \. (\d+))?[^,}]*? counter packets (\d+) bytes (\d+)'
+    r'("[^"]+"|0x\w+|\d+) \. ([\w:.]+) \. ([\w:.]+)(?: \. (\d+))?[^,}]*? counter packets (\d+) bytes (\d+)'
 )
 
 
@@ -42,7 +55,8 @@ class _CountingSet(NamedTuple):
 
     def set_command(self) -> str:
         address = "ipv4_addr" if self.family == "ip" else "ipv6_addr"
-        key = f"iface_index . {address} . {address}" + (" . inet_service" if self.port else "")
+        place = "mark" if self.interface == _RECEIVER else "iface_index"
+        key = f"{place} . {address} . {address}" + (" . inet_service" if self.port else "")
         limits = f"flags dynamic, timeout; size {FLOWS_MAX}; timeout 2m"
         return f"add set {self.table} {self.name} {{ type {key}; {limits}; }}"
 
@@ -62,13 +76,19 @@ _SETS = (
     _CountingSet(TABLE, "lost", "lost", port="dport"),
     _CountingSet(TABLE, "lost", "lost"),
     _CountingSet(TABLE, "lost", "lost", family="ip6"),
+    _CountingSet(TABLE, "delayed", "arrived", _RECEIVER, port="sport"),
+    _CountingSet(TABLE, "delayed", "arrived", _RECEIVER),
+    _CountingSet(TABLE, "delayed", "arrived", _RECEIVER, "ip6"),
+    _CountingSet(TABLE, "lost_delayed", "lost", _RECEIVER, port="sport"),
+    _CountingSet(TABLE, "lost_delayed", "lost", _RECEIVER),
+    _CountingSet(TABLE, "lost_delayed", "lost", _RECEIVER, "ip6"),
     _CountingSet(_NAT_TABLE, "before", "sent", port="dport"),
     _CountingSet(_NAT_TABLE, "before", "sent"),
     _CountingSet(_NAT_TABLE, "after", "arrived", "oif", port="sport"),
     _CountingSet(_NAT_TABLE, "after", "arrived", "oif"),
 )
-_FLUSH = (f"flush chain {TABLE} forwarded", f"flush chain {TABLE} lost")
-_DROP = f"add rule {TABLE} lost drop"
+_FLUSH = tuple(f"flush chain {TABLE} {chain}" for chain in ("forwarded", "delayed", "lost", "lost_delayed"))
+_DROP = f"add rule {TABLE} lost drop\nadd rule {TABLE} lost_delayed drop"
 
 
 class KernelFlowCounter:
@@ -78,6 +98,8 @@ class KernelFlowCounter:
         self._filter = packet_filter
         self._ports: frozenset[int] | None = None
         self._is_refused = False
+        self.receivers: Mapping[int, int] = {}
+        """The number by which the delay line knows each interface."""
         self._reading: tuple[float, list[tuple[Any, ...]] | None] = 0.0, None
 
     @property
@@ -112,10 +134,18 @@ class KernelFlowCounter:
 
     def _read_set(self, counting: _CountingSet) -> Iterator[tuple[Any, ...]]:
         listed = self._filter.run_commands(f"list set {counting.table} {counting.name}")
-        for interface, source, destination, port, packets, size in _ELEMENT.findall(listed):
+        for place, source, destination, port, packets, size in _ELEMENT.findall(listed):
+            interface = self._receiver_name(int(place, 16)) if place.startswith("0x") else place.strip('"')
             ports = (int(port), 0) if counting.port == "sport" else (0, int(port or 0))
             amount = int(packets if counting.sighting == "lost" else size)
-            yield counting.sighting, interface.strip('"'), source, destination, *ports, amount
+            yield counting.sighting, interface, source, destination, *ports, amount
+
+    def _receiver_name(self, number: int) -> str:
+        with suppress(OSError):  # it has gone
+            for interface, known in self.receivers.items():
+                if known == number:
+                    return socket.if_indextoname(interface)
+        return ""
 
 
 def _start_commands(ports: Collection[int]) -> Iterator[str]:
@@ -124,6 +154,7 @@ def _start_commands(ports: Collection[int]) -> Iterator[str]:
     for chain, hook in (("before", "prerouting priority -440"), ("after", "postrouting priority 200")):
         yield f"add chain {_NAT_TABLE} {chain} {{ type filter hook {hook}; }}"
         yield f"flush chain {_NAT_TABLE} {chain}"
+    yield f"add rule {_NAT_TABLE} after meta priority != none return"  # it goes to the delay line
     yield from _FLUSH
     for counting in _SETS:
         yield counting.set_command()

@@ -1,7 +1,7 @@
 """Defines the nodes' messages to the fast path, and computes plain forwarding entries from them.
 
 Such an entry, called a pair, lets the kernel pass frames from one container's interface to another's, without
-loss or NAT. It exists only if both the sending and the receiving node permit it.
+effects or NAT. It exists only if both the sending and the receiving node permit it.
 """
 
 from collections.abc import Mapping
@@ -11,6 +11,7 @@ import msgspec
 
 PAIRS_MAX = 65_536
 """Limit for the whole cluster. The frames of further pairs pass the switchboards."""
+CELL_BITS = 16
 
 type Mac = Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{2}(:[0-9a-f]{2}){5}$")]
 type Address = Annotated[str, msgspec.Meta(pattern=r"^[0-9]{1,3}(\.[0-9]{1,3}){3}$")]
@@ -19,6 +20,22 @@ type Interface = Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
 """An interface index in the fast path's network namespace."""
 type Pairs = Mapping[tuple[int, str], int]
 """Maps (source interface, destination MAC address) to the interface that receives the frames."""
+
+
+class Effect(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, cache_hash=True):
+    """What the kernel must do to frames: lose each with the probability ``loss``, or else pass a lane.
+
+    The other fields are those of KernelEffect and OffloadedEffect (node/chaos).
+    """
+
+    id: Annotated[int, msgspec.Meta(ge=0)]
+    """The number of its node, followed by CELL_BITS of the cell that has its counters (delays/cells.py)."""
+    loss: Annotated[float, msgspec.Meta(ge=0, le=1)] = 0.0
+    bits_per_s: Annotated[float, msgspec.Meta(ge=0)] = 0.0
+    queue_bytes: int = 0
+    delay_s: Annotated[float, msgspec.Meta(ge=0)] = 0.0
+    header_bytes: Short = 0
+    link: Short | None = None
 
 
 class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -31,6 +48,10 @@ class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_default
     mac: Mac
     is_isolated: bool = False
     """Whether it may only be an end of translated connections."""
+    outgoing: tuple[Effect, ...] = ()
+    incoming: tuple[Effect, ...] = ()
+    mtu: Annotated[int, msgspec.Meta(ge=0, lt=1 << 31)] = 0
+    """0 unless it has effects."""
 
 
 class RequestedForwardingEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -44,27 +65,14 @@ class RequestedForwardingEntry(msgspec.Struct, frozen=True, forbid_unknown_field
     node: str
 
 
-class Loss(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A packet loss fault for the kernel to apply: each frame is dropped with probability ``rate``.
-
-    ``id`` identifies the fault across the whole cluster.
-    """
-
-    id: Annotated[int, msgspec.Meta(ge=0)]
-    rate: Annotated[float, msgspec.Meta(gt=0, le=1)]
-
-
-class LossyLink(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Permission for the kernel to forward a segment's frames to and from ``node``, with packet loss.
-
-    ``outgoing`` and ``incoming`` are the loss faults that the kernel must apply in each direction.
-    """
+class ImpairedLink(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Permission for the kernel to forward a segment's frames to and from ``nodes``, with these effects."""
 
     segment: str
-    node: str
+    nodes: frozenset[str]
     mtu: Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
-    outgoing: tuple[Loss, ...]
-    incoming: tuple[Loss, ...]
+    outgoing: tuple[Effect, ...]
+    incoming: tuple[Effect, ...]
 
 
 class TcpPeer(msgspec.Struct, frozen=True, array_like=True):
@@ -112,8 +120,8 @@ def flow_name(source: TcpPeer, destination: TcpPeer) -> str:
 class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A node's message to the fast path process, which lists all traffic that the kernel may forward for it.
 
-    Nodes are identified by their underlay addresses. A node may set ``lossy`` only if the process has said
-    ``has_ways`` in its first response, and ``translations`` only if that has named no ``limit``.
+    Nodes are identified by their underlay addresses. A node may state effects only if the process has said
+    ``has_ways`` in its first response, and ``translations`` only if that has said ``has_nat``.
     """
 
     number: int
@@ -122,7 +130,7 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     nodes: dict[str, tuple[str, ...]] = {}
     """Maps each segment to the nodes with which its ports may exchange frames directly."""
     wanted: tuple[RequestedForwardingEntry, ...] = ()
-    lossy: tuple[LossyLink, ...] = ()
+    impaired: tuple[ImpairedLink, ...] = ()
     translations: tuple[StatedTranslation, ...] = ()
     asks_idle_times: bool = False
     """Whether the response shall say for how long the connection of each translation has been idle."""
@@ -134,9 +142,17 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     """The names of the interfaces whose counts the response shall have."""
 
     @property
-    def loss_fault_ids(self) -> set[int]:
-        """The ids of all packet loss faults that this message asks the kernel to apply."""
-        return {loss.id for link in self.lossy for loss in (*link.outgoing, *link.incoming)}
+    def has_effects(self) -> bool:
+        """Whether the kernel must apply an effect to any of its traffic."""
+        return bool(self.impaired) or any(port.mtu for port in self.ports.values())
+
+    @property
+    def ids_counted_by_rules(self) -> set[int]:
+        """The ids of all losses, and of the effects beside them, which also match the lost frames."""
+        sides = [
+            side for one in (*self.impaired, *self.ports.values()) for side in (one.outgoing, one.incoming)
+        ]
+        return {effect.id for side in sides if any(one.loss for one in side) for effect in side}
 
 
 def interfaces_by_segment_and_mac(
@@ -164,13 +180,14 @@ def permitted_lossless_entries(statements: Mapping[str, ForwardingRequest]) -> P
     for node, statement in statements.items():
         for wanted in statement.wanted:
             port = statement.ports.get(wanted.interface)
-            if port is None or port.is_isolated or len(pairs) >= PAIRS_MAX:
+            if port is None or port.is_isolated or port.mtu or len(pairs) >= PAIRS_MAX:
                 continue
             other, interface = places.get((port.segment, wanted.mac), ("", 0))
             if (
                 other == wanted.node
                 and interface != wanted.interface
                 and not statements[other].ports[interface].is_isolated
+                and not statements[other].ports[interface].mtu
                 and permits_lossless_forwarding(statement, port.segment, other)
                 and permits_lossless_forwarding(statements[other], port.segment, node)
             ):
@@ -182,6 +199,6 @@ def permits_lossless_forwarding(statement: ForwardingRequest, segment: str, node
     """Return whether the sender of a forwarding request allows fast path traffic to and from ``node``.
 
     Only the given Ethernet segment is considered. The result is False if the traffic is allowed only with
-    packet loss applied.
+    effects.
     """
     return node in statement.nodes.get(segment, ())

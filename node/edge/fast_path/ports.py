@@ -10,7 +10,7 @@ might forget them after that, and would not translate a FIN that is the first pa
 """
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import count, cycle
 from socket import inet_aton
 
@@ -18,7 +18,7 @@ from ...host_kernel import netlink_messages as netlink
 from ...host_kernel.netlink_messages import NetlinkSocket, parse_attributes
 from .commands import nft_map_update_commands
 from .nat import PORT_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
-from .ways import OpenedPort
+from .ways import FastPathEntry, OpenedPort
 
 TABLE = "netdev shoal"
 RECENT_S = 5
@@ -45,10 +45,13 @@ _KEY, _DATA, _TIMEOUT, _EXPIRATION = 1, 2, 4, 5
 
 
 class PortRuleManager:
-    """Returns the nft commands that give ports to the kernel, and take them back."""
+    """Returns the nft commands that give ports to the kernel, and take them back.
 
-    def __init__(self, nat: ServiceNatManager) -> None:
-        self._nat = nat
+    ``choose_lane`` returns the nft statement that gives the frames of an entry their delay, or "".
+    """
+
+    def __init__(self, nat: ServiceNatManager, choose_lane: Callable[[FastPathEntry], str]) -> None:
+        self._nat, self._choose_lane = nat, choose_lane
         self._installed: dict[OpenedPort, tuple[int, list[MarkedRewrite]]] = {}
         """The number of each port's chains, and the NAT of its servers, there and back."""
         self._next_numbers = count(1)
@@ -82,7 +85,11 @@ class PortRuleManager:
                 rewrites.append(self._nat.mark(server.back, next(free), zone))
             self._installed[port] = number, rewrites
             yield from nat_commands("add", rewrites)
-            yield from _chain_commands(port, number, [rewrite.mark for rewrite in rewrites])
+            choices = [
+                f"meta mark set {rewrite.mark} {self._choose_lane(way)}"
+                for rewrite, way in zip(rewrites, port.ways, strict=True)
+            ]
+            yield from _chain_commands(port, number, choices)
 
 
 def _port_key(port: OpenedPort) -> str:
@@ -93,7 +100,8 @@ def _server_keys(port: OpenedPort) -> list[str]:
     return [" . ".join(map(str, server.reply)) for server in port.servers]
 
 
-def _chain_commands(port: OpenedPort, number: int, marks: list[int]) -> Iterator[str]:
+def _chain_commands(port: OpenedPort, number: int, choices: list[str]) -> Iterator[str]:
+    """Yield the chains of a port. ``choices`` has the statements that choose the NAT and lane of each way."""
     recent, by_turn, by_address = f"@recent{number}", [], []
     yield (
         f"add set {TABLE} recent{number} "
@@ -107,7 +115,7 @@ def _chain_commands(port: OpenedPort, number: int, marks: list[int]) -> Iterator
         yield f"add chain {TABLE} {there}"
         record = f"update @opened {{ {_RECORD} timeout {port.timeout_s}s : {address} }}"
         refresh_there, refresh_back = (f"update {recent} {{ tcp {end} }}" for end in ("sport", "dport"))
-        mark_there, mark_back = (f"meta mark set {mark}" for mark in marks[2 * place : 2 * place + 2])
+        mark_there, mark_back = choices[2 * place : 2 * place + 2]
         yield f"add rule {TABLE} {there} {record} {refresh_there} {mark_there} {_TO_NAT}"
         yield f"add rule {TABLE} {there} meta mark set 0"
         yield f"add chain {TABLE} {back}"

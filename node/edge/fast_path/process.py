@@ -30,11 +30,12 @@ from shoal.system.linux import crun
 from shoal.system.machine import timeouts
 
 from ...keeper import messages, user_ids
+from .delays.cells import create_cells
 from .heartbeats import INTERVAL_S, HeartbeatMonitor
 from .interface_counters import open_counter_socket
 from .pairs import ForwardingRequest, permitted_lossless_entries
 from .rules import ForwardingRuleManager
-from .ways import PermittedWays, permitted_loss_and_nat_entries
+from .ways import PermittedWays, permitted_ways
 
 SOCKET = "fabric.sock"
 """The socket's name in the cluster's directory."""
@@ -58,6 +59,7 @@ class _Node:
     """A connected node. Docker can give its address to another node while it is disconnected."""
 
     address: str
+    number: int
     heartbeats: HeartbeatMonitor | None = None
     statement: ForwardingRequest = _EMPTY
     previous: ForwardingRequest = _EMPTY
@@ -69,13 +71,17 @@ class FastPathController:
     A rule is installed only if both the sending and the receiving node permit its traffic.
     """
 
-    def __init__(self, remedy: str, *, needs_heartbeats: bool = False) -> None:
-        """Create the fast path's nftables table. Raises OSError if that fails.
+    def __init__(self, remedy: str, directory: Path, *, needs_heartbeats: bool = False) -> None:
+        """Create the fast path's nftables table, and start its delay line. Raises OSError if the first fails.
 
-        The calling process must already be in a network namespace of its own.
+        The calling process must already be in a network namespace of its own. ``directory`` is the cluster's.
         """
         self._remedy = remedy
         self._rules = ForwardingRuleManager(has_watchdog=needs_heartbeats)
+        self._cells: dict[int, int] = {}
+        self._rules.start_delay_line(self._cells, directory)
+        self.delay_line = None if self._rules.lanes is None else self._rules.lanes.connection
+        """Becomes readable when the process of the delay line has ended."""
         self._namespace_fds = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]
         self._number = 0
         self._is_watchdog_fed = False
@@ -124,17 +130,19 @@ class FastPathController:
         if self._number == NODES_MAX:
             raise OSError(f"the fast path has seen {NODES_MAX} hosts: start the cluster again")
         self._number += 1
-        node = self._nodes[connection] = _Node(address)
+        node = self._nodes[connection] = _Node(address, self._number)
+        self._cells[node.number] = create_cells()
         self._frozen.discard(address)
         greeting = {
             "number": self._number,
             "lacking": self._remedy,
             "has_ways": self._rules.has_ways,
+            "has_nat": self._rules.has_nat,
             "limit": self._rules.limit,
         }
         with ExitStack() as passed:
             totals = passed.enter_context(open_counter_socket())
-            descriptors = [*self._namespace_fds, totals.fileno()]
+            descriptors = [*self._namespace_fds, totals.fileno(), self._cells[node.number]]
             if self._rules.watchdog is not None:
                 own_end, nodes_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
                 node.heartbeats = HeartbeatMonitor(own_end)
@@ -159,8 +167,8 @@ class FastPathController:
     def _response_to(self, node: _Node) -> dict[str, Any]:
         before, statement = node.previous, node.statement
         response: dict[str, Any] = {"number": statement.number}
-        if losses := before.loss_fault_ids | statement.loss_fault_ids:
-            response["losses"] = self._rules.read_and_reset_loss_counts(losses)
+        if losses := before.ids_counted_by_rules | statement.ids_counted_by_rules:
+            response["losses"] = self._rules.losses.read_and_reset(losses)
             self._remove_unused_counters()
         if statement.asks_idle_times:
             response["idle"] = self._idle_times_of(node)
@@ -185,6 +193,7 @@ class FastPathController:
         if (node := self._nodes.pop(connection, None)) is not None:
             if node.heartbeats is not None:
                 node.heartbeats.close()
+            os.close(self._cells.pop(node.number))
             self._update_rules()
             self._remove_unused_counters()
 
@@ -195,7 +204,7 @@ class FastPathController:
             for node in self._nodes.values()
             if node.address not in self._frozen and (node.heartbeats is None or node.heartbeats.is_alive)
         }
-        permitted = self._permitted = permitted_loss_and_nat_entries(awake)
+        permitted = self._permitted = permitted_ways(awake)
         self._rules.replace_entries(permitted_lossless_entries(awake), permitted.ways, permitted.ports)
         requests = [one.counted_ports for one in awake.values() if one.counted_ports is not None]
         self._rules.count_frames(
@@ -203,8 +212,8 @@ class FastPathController:
         )
 
     def _remove_unused_counters(self) -> None:
-        self._rules.remove_counters_except(
-            {loss for node in self._nodes.values() for loss in node.statement.loss_fault_ids}
+        self._rules.losses.remove_all_except(
+            {loss for node in self._nodes.values() for loss in node.statement.ids_counted_by_rules}
         )
 
 
@@ -214,10 +223,10 @@ class FastPathServer:
     The namespaces and forwarding rules are set up only when the first node registers.
     """
 
-    def __init__(self, listener: socket.socket, *, needs_heartbeats: bool = False) -> None:
+    def __init__(self, listener: socket.socket, directory: Path, *, needs_heartbeats: bool = False) -> None:
         self._needs_heartbeats = needs_heartbeats
         self._next_check_at = 0.0
-        self._listener = listener
+        self._listener, self._directory = listener, directory
         self._fast_path: FastPathController | None = None
         self._error = ""
         self._poll = select.poll()
@@ -239,6 +248,9 @@ class FastPathServer:
                 connection.setblocking(False)
                 self._connections[connection.fileno()] = connection
                 self._poll.register(connection, select.POLLIN)
+            elif ready not in self._connections:
+                # Its queues lose every frame now. The nodes take over as soon as this process has gone.
+                raise SystemExit("the delay line of the fast path has ended")
             else:
                 with self._closing_on_error(connection := self._connections[ready]):
                     self._handle_message(connection, stating)
@@ -288,7 +300,11 @@ class FastPathServer:
                 crun.enter_user_and_network_namespaces(
                     ids.uid_and_gid_maps, CRUN_S * timeouts.timeout_scale_factor()
                 )
-                self._fast_path = FastPathController(ids.remedy, needs_heartbeats=self._needs_heartbeats)
+                self._fast_path = FastPathController(
+                    ids.remedy, self._directory, needs_heartbeats=self._needs_heartbeats
+                )
+                if self._fast_path.delay_line is not None:
+                    self._poll.register(self._fast_path.delay_line, select.POLLIN)
             except OSError as error:
                 self._error = error.strerror or str(error)
         if self._fast_path is None:
@@ -331,6 +347,6 @@ def is_listening(directory: Path) -> bool:
 
 def serve(directory: Path, listening: socket.socket, *, needs_heartbeats: bool = False) -> None:
     """Run the fast path's server on a listening socket, until the cluster's directory is deleted."""
-    server = FastPathServer(listening, needs_heartbeats=needs_heartbeats)
+    server = FastPathServer(listening, directory, needs_heartbeats=needs_heartbeats)
     while directory.exists():
         server.serve_once()

@@ -1,45 +1,41 @@
 """Keeps the fast path's nftables table in sync with the forwarding entries that the nodes permit.
 
 A frame that matches the map `direct` is forwarded at once, and one that matches `translated` is marked for
-NAT (nat.py). A frame that matches the map `connections` or `lossy` first goes to a chain that applies packet
-loss. ports.py has the frames of ports that the kernel opens. Every other frame goes to its node's
-switchboard, which can handle all traffic.
+NAT (nat.py). A frame that matches the map `connections` or `impaired` first goes to a chain that applies its
+losses (losses.py) and chooses its lane (delays/). ports.py has the frames of ports that the kernel opens.
+Every other frame goes to its node's switchboard, which can handle all traffic.
 
 Entries with NAT share their chains, because nft adds a rule much more slowly than a map element. Source:
 nft(8).
 """
 
-import math
-import re
 import socket
-from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count, cycle
+from pathlib import Path
 
 from ...keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
 from .counting import CHAINS as COUNTING_CHAINS
-from .counting import COUNT_AND_DROP, COUNT_FORWARDED, KernelFlowCounter
+from .counting import COUNT_FORWARDED, KernelFlowCounter
+from .delays.manager import LaneManager
 from .heartbeats import WATCHDOG_RULE, Watchdog
 from .idle_times import IdleTimeReader
+from .losses import BULK_SET, LossCounters, counter_commands, loss_rules
 from .nat import WAY_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
-from .pairs import PAIRS_MAX, Loss, Pairs
+from .pairs import PAIRS_MAX, Effect, Pairs
 from .ports import FIND_PORT, PortRuleManager
 from .ports import SETS as PORT_SETS
 from .ports import TABLE as _TABLE
 from .recent_flows import REMEMBER, RecentFlowTracker
 from .ways import WAYS_MAX, FastPathEntry, Flow, OpenedPort, Pair, Ways
 
-BULK_MS = 100
-"""After a super-frame under loss, its flow takes the switchboard for this long, so that it stays in order."""
 SLOWER = "the fast path does not carry traffic to"
 """The beginning of each ForwardingRuleManager.limit."""
 
-_DRAWS = 1 << 31
 _ENDS = "ipv4_addr . ipv4_addr . inet_service . inet_service"
 _ENDS_OF_FRAME = "ip saddr . ip daddr . tcp sport . tcp dport"
-_TIMED = f"flags dynamic, timeout; size {8 * WAYS_MAX}; timeout"
 _DIRECT = f"""
 add table {_TABLE}
 add map {_TABLE} direct {{ type iface_index . ether_addr : iface_index; size {PAIRS_MAX}; }}
@@ -50,11 +46,11 @@ add set {_TABLE} paired {{ type iface_index . ether_addr; }}
 A map with a size gets a simpler hash table, whose lookups take half the time.
 """
 _SETS = f"""
-add map {_TABLE} lossy {{ type iface_index . ether_addr : verdict; }}
+add map {_TABLE} impaired {{ type iface_index . ether_addr : verdict; }}
 add map {_TABLE} translated {{ type iface_index . {_ENDS} : mark; size {WAYS_MAX}; counter; }}
 add map {_TABLE} connections {{ type iface_index . {_ENDS} : verdict; }}
 add map {_TABLE} marks {{ type iface_index . {_ENDS} : mark; }}
-add set {_TABLE} bulk {{ type iface_index . inet_service . inet_service; {_TIMED} {BULK_MS}ms; }}
+{BULK_SET}
 add chain {_TABLE} marked
 add rule {_TABLE} marked meta mark != 0 meta pkttype set host accept
 add rule {_TABLE} marked iif . {_ENDS_OF_FRAME} vmap @connections
@@ -69,7 +65,7 @@ _NAT = 0
 _TO_NAT = (
     # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
     f"meta mark set iif . {_ENDS_OF_FRAME} map @marks meta pkttype set host",
-    "accept",  # without this, the frame would go on to the map `lossy`
+    "accept",  # without this, the frame would go on to the map `impaired`
 )
 _FIND_TRANSLATION = (
     # Hosts and balancers must see the flags that change a connection's state.
@@ -79,16 +75,15 @@ _FIND_TRANSLATION = (
 )
 _FIND_WAY = (
     "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 jump translate",
-    "iif . ether daddr vmap @lossy",
+    "iif . ether daddr vmap @impaired",
 )
-_COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
 
 
 class ForwardingRuleManager:
     """Maintains the fast path's nftables table, in a network namespace of its own.
 
     Creating it raises OSError if the kernel cannot forward frames. With ``has_watchdog``, entries apply only
-    while ``watchdog`` is fed (heartbeats.py).
+    while ``watchdog`` is fed (heartbeats.py). Entries with a delay apply only after start_delay_line().
     """
 
     def __init__(self, *, has_watchdog: bool = False) -> None:
@@ -102,9 +97,8 @@ class ForwardingRuleManager:
         self._marks: dict[FastPathEntry, MarkedRewrite] = {}
         """The mark of the frames of each way with NAT, by _nat_mark_key()."""
         self._next_marks = cycle(WAY_NUMBERS)
-        self._counted: dict[int, Counter[str]] = {}
-        """For each loss with kernel counters, the counts that were read but not yet reported.
-        """
+        self.losses = LossCounters(self._filter)
+        self.lanes: LaneManager | None = None
         loopback = socket.if_nametoindex("lo")
         unhook = f"delete chain {_TABLE} p{loopback}"
         self._run_commands([_DIRECT, COUNTING_CHAINS])
@@ -116,12 +110,12 @@ class ForwardingRuleManager:
         self._run_commands(_ingress_hook_commands(loopback, self._forward))
         self._run_commands([unhook])
         self.has_ways = True
-        """Whether the kernel has the nftables features that both loss and NAT need."""
+        """Whether the kernel has the nftables features that both effects and NAT need."""
         self.limit = ""
         """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
         self._nat: ServiceNatManager | None = None
         self._ports: PortRuleManager | None = None
-        trial = FastPathEntry(_NAT, ((Loss(0, 0.5),),), 1500)
+        trial = FastPathEntry(_NAT, ((Effect(0, loss=0.5),),), 1500)
         try:
             self._run_commands(
                 [
@@ -130,40 +124,66 @@ class ForwardingRuleManager:
                     f"add chain {_TABLE} translate",
                     *(f"add rule {_TABLE} translate {rule}" for rule in _FIND_TRANSLATION),
                     *_ingress_hook_commands(loopback, _FIND_WAY),
-                    *_loss_counter_commands(0),
-                    *_add_chain_commands(0, trial),
+                    *counter_commands(0),
+                    *self._add_chain_commands(0, trial),
                 ]
             )
         except OSError as error:
-            self.has_ways, self.limit = False, f"{SLOWER} services and under loss: {error}"
+            self.has_ways, self.limit = False, f"{SLOWER} services and under faults: {error}"
             return
-        self._run_commands([unhook, f"delete chain {_TABLE} w0", *_loss_counter_commands(0, "delete")])
+        self._run_commands([unhook, f"delete chain {_TABLE} w0", *counter_commands(0, "delete")])
         try:
             self._nat = ServiceNatManager(self._filter)
         except OSError as error:
             self.limit = f"{SLOWER} services, which needs conntrack and NAT in the kernel: {error}"
         else:
-            self._ports = PortRuleManager(self._nat)
+            self._ports = PortRuleManager(self._nat, self._choose_lane)
+
+    @property
+    def has_nat(self) -> bool:
+        """Whether the kernel can translate connections."""
+        return self._nat is not None
+
+    def start_delay_line(self, cells: dict[int, int], directory: Path) -> None:
+        """Start the delay line with the arguments of LaneManager, or else say in ``limit`` why not."""
+        if not self.has_ways:
+            return
+        try:
+            self.lanes = LaneManager(self._filter, self.flow_counter, cells, directory)
+        except OSError as error:
+            self.limit = self.limit or f"{SLOWER} other sites and under delays: {error.strerror or error}"
 
     def replace_entries(self, pairs: Pairs, ways: Ways, ports: Sequence[OpenedPort] = ()) -> None:
         """Replace the kernel's forwarding entries. Raises OSError.
 
-        ``pairs`` are the plain entries, and ``ways`` are the entries with packet loss or NAT. An entry whose
+        ``pairs`` are the plain entries, and ``ways`` are the entries with effects or NAT. An entry whose
         interface no longer exists has no effect.
         """
-        nat = self._nat
-        if nat is not None:
-            nat.routes.remove_stale()
-        ways = {key: way for key, way in ways.items() if way.rewrite is None or (nat and nat.routes.add(way))}
-        opened = [port for port in ports if nat and all(map(nat.routes.add, _ways_of(port)))]
+        if self._nat is not None:
+            self._nat.routes.remove_stale()
+        ways = {key: way for key, way in ways.items() if self._prepare(way)}
+        opened = [port for port in ports if all(map(self._prepare, port.ways))]
+        of_ports = [way for port in opened for way in port.ways]
         self._remove_stale_entries(pairs, ways)
         if self._ports is not None:
             self._run_commands(list(self._ports.removal_commands(opened)))
         senders = {key[0] for key in (*pairs, *ways)}
-        self._update_ingress_hooks(senders | {way.to for port in opened for way in _ways_of(port)})
+        self._update_ingress_hooks(senders | {way.to for way in of_ports})
         self._add_new_entries(pairs, ways)
         if self._ports is not None:
             self._run_commands(list(self._ports.addition_commands(opened)))
+        if self.lanes is not None:
+            self.lanes.keep_only([*ways.values(), *of_ports])
+
+    def _prepare(self, way: FastPathEntry) -> bool:
+        """Give an entry its route and its lane. Return False if it cannot have them."""
+        if way.rewrite is not None and not (self._nat and self._nat.routes.add(way)):
+            return False
+        return not way.stages or (self.lanes is not None and self.lanes.add(way))
+
+    def _choose_lane(self, way: FastPathEntry) -> str:
+        """Return the nft statement that chooses the lane of a prepared entry; "" if it needs none."""
+        return self.lanes.choose_lane(way) if self.lanes is not None and way.stages else ""
 
     def _remove_stale_entries(self, pairs: Pairs, ways: Ways) -> None:
         kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
@@ -182,7 +202,7 @@ class ForwardingRuleManager:
                     "delete", f"{_TABLE} paired", map(_format_key, self._pairs.keys() - kept_pairs.keys())
                 ),
                 *nft_map_update_commands("delete", f"{_TABLE} translated", map(_format_key, flows)),
-                *_loss_and_nat_map_commands("delete", dict.fromkeys(chained, "")),
+                *_way_map_commands("delete", dict.fromkeys(chained, "")),
                 *nft_map_update_commands(
                     "delete", f"{_TABLE} marks", (_format_key(key) for key in chained if len(key) == 5)
                 ),
@@ -238,7 +258,6 @@ class ForwardingRuleManager:
         chained = {key: way for key, way in new.items() if _needs_chain(way)}
         lacking = set(map(_chain_key, chained.values())) - self._chains.keys()
         chains = {way: next(self._next_chains) for way in lacking}
-        losses = {loss.id for way in chains for side in way.losses for loss in side} - self._counted.keys()
         self._marks |= marks
         self._chains |= chains
         new_pairs = (f"{_format_key(pair)} : {pairs[pair]}" for pair in pairs.keys() - self._pairs.keys())
@@ -248,49 +267,33 @@ class ForwardingRuleManager:
         new_ways = {key: f" : goto w{self._chains[_chain_key(way)]}" for key, way in chained.items()}
         self._run_commands(
             [
-                *(line for loss in losses for line in _loss_counter_commands(loss)),
+                *self.losses.addition_commands(chains),
                 *nat_commands("add", marks.values()),
-                *(line for way, number in chains.items() for line in _add_chain_commands(number, way)),
+                *(line for way, number in chains.items() for line in self._add_chain_commands(number, way)),
                 *nft_map_update_commands("add", f"{_TABLE} marks", new_marks),
                 *nft_map_update_commands(
                     "add", f"{_TABLE} paired", map(_format_key, pairs.keys() - self._pairs.keys())
                 ),
                 *nft_map_update_commands("add", f"{_TABLE} direct", new_pairs),
-                *_loss_and_nat_map_commands("add", new_ways),
+                *_way_map_commands("add", new_ways),
                 *nft_map_update_commands("add", f"{_TABLE} translated", new_flows),
             ]
         )
-        self._counted |= {loss: Counter() for loss in losses}
         self._pairs, self._ways = pairs, ways
 
-    def read_and_reset_loss_counts(self, losses: Collection[int]) -> list[tuple[int, int, int]]:
-        """Read and reset the kernel's counters for the packet loss faults with the given ids.
-
-        Returns a tuple (fault id, frames matched, frames dropped) for each fault.
-        """
-        asked = [loss for loss in losses if loss in self._counted]
-        # For `list counters`, nft would first fetch the elements of all maps.
-        listed = self._filter.run_commands(f"reset counters table {_TABLE}") if asked else ""
-        for name, number, frames in _COUNTER.findall(listed):
-            self._counted[int(number)][name] += int(frames)
-        return [
-            (loss, self._counted[loss].pop("matched", 0), self._counted[loss].pop("hits", 0))
-            for loss in asked
-        ]
-
-    def remove_counters_except(self, losses: Collection[int]) -> None:
-        """Remove the kernel's counters of all loss faults whose ids are not in ``losses``."""
-        ended = [loss for loss in self._counted if loss not in losses]
-        self._run_commands([line for loss in ended for line in _loss_counter_commands(loss, "delete")])
-        for loss in ended:
-            del self._counted[loss]
+    def _add_chain_commands(self, number: int, way: FastPathEntry) -> list[str]:
+        lane = self._choose_lane(way)
+        if way.to == _NAT:
+            rules = [*loss_rules(way), lane, *_TO_NAT]
+        else:  # a frame that is left to the switchboard must not meet the effects here, too
+            only_ip = "meta protocol != { ip, ip6 } accept" if lane else ""
+            last = lane or COUNT_FORWARDED, f"fwd to {way.to}"
+            rules = [only_ip, f"meta l4proto != tcp {REMEMBER}", *loss_rules(way), *last]
+        chain = f"{_TABLE} w{number}"
+        return [f"add chain {chain}", *(f"add rule {chain} {rule}" for rule in rules if rule)]
 
     def _run_commands(self, commands: list[str]) -> None:
         run_nft_commands_in_batches(self._filter, commands)
-
-
-def _ways_of(port: OpenedPort) -> list[FastPathEntry]:
-    return [way for server in port.servers for way in (server.there, server.back)]
 
 
 def _format_key(key: Pair | Flow) -> str:
@@ -305,27 +308,23 @@ def _needs_chain(way: FastPathEntry) -> bool:
 def _chain_key(way: FastPathEntry) -> FastPathEntry:
     """Return the key under which the nftables chain of a forwarding entry is stored.
 
-    The key omits NAT details, so that NAT entries with the same packet loss share one chain.
+    The key omits NAT details, so that NAT entries with the same effects share one chain.
     """
-    return way if way.rewrite is None else FastPathEntry(_NAT, way.losses, way.mtu)
+    return way if way.rewrite is None else FastPathEntry(_NAT, way.sides, way.mtu)
 
 
 def _nat_mark_key(way: FastPathEntry) -> FastPathEntry:
     """Return the key under which the packet mark of a forwarding entry with NAT is stored.
 
-    The key omits packet loss and MTU, so that entries with the same NAT share one mark.
+    The key omits the effects and the MTU, so that entries with the same NAT share one mark.
     """
     return FastPathEntry(way.to, (), 0, way.rewrite, way.replaced)
 
 
-def _loss_and_nat_map_commands(verb: str, values: Mapping[Pair | Flow, str]) -> Iterator[str]:
-    for name, fields in (("lossy", 2), ("connections", 5)):
+def _way_map_commands(verb: str, values: Mapping[Pair | Flow, str]) -> Iterator[str]:
+    for name, fields in (("impaired", 2), ("connections", 5)):
         listed = (_format_key(key) + value for key, value in values.items() if len(key) == fields)
         yield from nft_map_update_commands(verb, f"{_TABLE} {name}", listed)
-
-
-def _loss_counter_commands(loss: int, verb: str = "add") -> list[str]:
-    return [f"{verb} counter {_TABLE} {name}{loss}" for name in ("matched", "hits")]
 
 
 def _ingress_hook_commands(interface: int, rules: Iterable[str]) -> list[str]:
@@ -336,30 +335,3 @@ def _ingress_hook_commands(interface: int, rules: Iterable[str]) -> list[str]:
     name, chain = socket.if_indextoname(interface), f"{_TABLE} p{interface}"
     added = f'add chain {chain} {{ type filter hook ingress device "{name}" priority 0; }}'
     return [added, *(f"add rule {chain} {rule}" for rule in rules)]
-
-
-def _add_chain_commands(number: int, way: FastPathEntry) -> list[str]:
-    if way.to == _NAT:
-        rules = [*_loss_rules(way), *_TO_NAT]
-    else:  # a frame that is left to the switchboard must not meet the losses here, too
-        rules = [f"meta l4proto != tcp {REMEMBER}", *_loss_rules(way), COUNT_FORWARDED, f"fwd to {way.to}"]
-    return [f"add chain {_TABLE} w{number}", *(f"add rule {_TABLE} w{number} {rule}" for rule in rules)]
-
-
-def _loss_rules(way: FastPathEntry) -> Iterator[str]:
-    """Yield the nft rules that drop frames at random, for the packet loss faults of a forwarding entry.
-
-    The rules count matched and dropped frames as the switchboard does (node/chaos/runs.py).
-    """
-    if not way.losses:
-        return
-    # The kernel would lose a super-frame whole, and cutting it here is slower than the switchboard.
-    flow = "iif . th sport . th dport"
-    yield f"meta length > {way.mtu} update @bulk {{ {flow} }}"
-    yield f"meta length > {way.mtu} accept"
-    yield f"{flow} @bulk accept"
-    for side in way.losses:
-        yield " ".join(f"counter name matched{loss.id}" for loss in side)
-        for loss in side:
-            last = math.ceil(loss.rate * _DRAWS) - 1  # nft refuses a number that cannot be drawn
-            yield f"numgen random mod {_DRAWS} <= {last} counter name hits{loss.id} {COUNT_AND_DROP}"

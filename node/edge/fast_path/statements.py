@@ -4,7 +4,7 @@ It also passes the kernel's statistics from the responses to the node's faults a
 """
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from socket import inet_ntoa
 from time import monotonic
@@ -13,15 +13,19 @@ from typing import Any
 from msgspec.structs import replace
 
 from ...chaos.connections import FlowId
-from ...chaos.fast_path_policy import FastPathAllowlist, FastPathPolicy
+from ...chaos.fast_path_allowlist import FastPathAllowlist, ImpairedPath
+from ...chaos.fast_path_policy import FastPathPolicy
+from ...chaos.kernel_effects import KernelCounts
 from ...chaos.translations import LocatedTranslation, RouterSide
 from ...model.address import parse_ip
 from ...stack.translation.flow import End
 from ..veth.wire import VethFrameRelay
+from .delays.cells import CellTable
 from .pairs import (
+    CELL_BITS,
+    Effect,
     ForwardingRequest,
-    Loss,
-    LossyLink,
+    ImpairedLink,
     Neighbor,
     Port,
     RequestedForwardingEntry,
@@ -33,8 +37,6 @@ DESTINATIONS_MAX = 4096
 """Limit per node. A full table is cleared, and its entries are learned again."""
 IDLE_TIMES_S = 5.0
 """Time between two reads of the idle times of connections, and so their precision (idle_times.py)."""
-_FAULT_BITS = 40
-"""The id of a loss is the node's number, followed by so many bits of the fault's sequence number."""
 
 
 @dataclass(eq=False, repr=False)
@@ -47,6 +49,8 @@ class ForwardingRequestBuilder:
     _policy: FastPathPolicy
     _wires: VethFrameRelay
     _node: int
+    _cells: CellTable
+    _has_effects: bool
     _has_translations: bool
     _idle_times_asked = -math.inf
     _flows_asked_for = 0
@@ -63,7 +67,7 @@ class ForwardingRequestBuilder:
         """
         return (monotonic() - self._idle_times_asked) * max(1.0, self._policy.clock_rate()) >= IDLE_TIMES_S
 
-    def build_lossless_request(self, number: int, permission: FastPathAllowlist) -> ForwardingRequest:
+    def build_request(self, number: int, permission: FastPathAllowlist) -> ForwardingRequest:
         """Build a message for the fast path process, with the sequence number ``number``.
 
         The message lists the ports that may bypass the switchboard, and requests a forwarding entry for each
@@ -72,11 +76,16 @@ class ForwardingRequestBuilder:
         ends, destinations = self._wires.ends, self._wires.destinations
         isolated = permission.isolated if self._has_translations else {}
         allowed = {**permission.ports, **isolated}
-        ports = {
-            index: Port(allowed[end.port][0], allowed[end.port][1].hex(":"), end.port in isolated)
-            for index, end in ends.items()
-            if end.port in allowed
-        }
+        self._cells.begin_statement()
+        ports = {}
+        for index, end in ends.items():
+            if end.port not in allowed:
+                continue
+            port = Port(allowed[end.port][0], allowed[end.port][1].hex(":"), end.port in isolated)
+            if (path := permission.impaired_ports.get(end.port)) is None:
+                ports[index] = port
+            elif (sides := self._state_effects(path)) is not None:
+                ports[index] = replace(port, outgoing=sides[0], incoming=sides[1], mtu=path.mtu)
         if len(destinations) > DESTINATIONS_MAX:
             destinations.clear()
         wanted = []
@@ -121,25 +130,36 @@ class ForwardingRequestBuilder:
         """Whether the last statement has offloaded a connection."""
         return any(located.keep_alive for located in self._translations)
 
-    def add_loss_faults(
+    def add_impaired_links(
         self, statement: ForwardingRequest, permission: FastPathAllowlist
     ) -> ForwardingRequest:
-        """Return a copy of a forwarding request with the loss faults that the kernel must apply."""
-        lossy = (
-            LossyLink(
-                segment,
-                node,
-                link.mtu,
-                self._losses_with_unique_ids(link.outgoing),
-                self._losses_with_unique_ids(link.incoming),
-            )
-            for (segment, node), link in permission.lossy.items()
-            if segment in statement.nodes
-        )
-        return replace(statement, lossy=tuple(lossy))
+        """Return a copy of a forwarding request with the peers whose frames meet effects."""
+        alike: dict[tuple[str, ImpairedPath], set[str]] = {}
+        for (segment, node), path in permission.impaired.items():
+            if segment in statement.nodes:
+                alike.setdefault((segment, path), set()).add(node)
+        links = []
+        for (segment, path), nodes in alike.items():
+            if (sides := self._state_effects(path)) is not None:
+                links.append(ImpairedLink(segment, frozenset(nodes), path.mtu, *sides))
+        return replace(statement, impaired=tuple(links))
 
-    def _losses_with_unique_ids(self, losses: Iterable[tuple[int, float]]) -> tuple[Loss, ...]:
-        return tuple(Loss(self._node << _FAULT_BITS | number, rate) for number, rate in losses)
+    def _state_effects(self, path: ImpairedPath) -> tuple[tuple[Effect, ...], tuple[Effect, ...]] | None:
+        """Return the outgoing and the incoming effects of a path; None if the kernel cannot have them."""
+        if not self._has_effects:
+            return None
+        stated = []
+        for effect, account, header_bytes, link in (*path.outgoing, *path.incoming):
+            if (cell := self._cells.cell_of(account)) is None:
+                return None
+            stated.append(Effect(self._node << CELL_BITS | cell, *effect, header_bytes, link))
+        return tuple(stated[: len(path.outgoing)]), tuple(stated[len(path.outgoing) :])
+
+    def read_delay_line_counts(self) -> None:
+        """Pass what the delay line has counted on to the node's faults and links."""
+        delays = self._cells.pass_counts_on()
+        if delays.delivered:
+            self._policy.record_kernel_delays(delays)
 
     def apply_response(self, response: dict[str, Any]) -> None:
         """Pass the kernel's statistics from a response of the fast path process on to the node.
@@ -147,8 +167,9 @@ class ForwardingRequestBuilder:
         Faults get the counts of dropped frames and the recent flows. Routers get the idle times of their
         connections.
         """
-        for loss, matched, hits in response.get("losses", ()):
-            self._policy.record_kernel_packet_losses(loss % (1 << _FAULT_BITS), matched, hits)
+        for effect_id, matched, hits in response.get("losses", ()):
+            account = self._cells.account_at(effect_id % (1 << CELL_BITS))
+            account.add(KernelCounts(matched, hits, dropped=hits))
         if "flows" in response:
             flows = (
                 (FlowId(protocol, parse_ip(source), parse_ip(destination), *ports), idle_s)

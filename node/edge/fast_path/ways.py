@@ -1,18 +1,19 @@
-"""Computes the fast path's forwarding entries that apply packet loss or NAT, which are called ways.
+"""Computes the fast path's forwarding entries that apply effects or NAT, which are called ways.
 
 A translated connection needs one entry for each direction, which does the work of all routers on its way
 (chains.py). Any frame may go through the switchboards instead, whose routers apply the same NAT.
 
-pairs.py computes the entries without loss or NAT.
+pairs.py computes the entries without effects or NAT.
 """
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import NamedTuple
 
-from .chains import Chain, ChainFinder, Passage, Step
-from .pairs import PAIRS_MAX, ForwardingRequest, Loss, TcpPeer, flow_name
+from .chains import Chain, ChainFinder, Passage, Step, between_ports
+from .pairs import PAIRS_MAX, Effect, ForwardingRequest, TcpPeer, flow_name
 
 WAYS_MAX = PAIRS_MAX // 8
 """Limit for the whole cluster: a fault may change all ways, and waits for that."""
@@ -43,16 +44,25 @@ class NatRewrite(NamedTuple):
 
 
 class FastPathEntry(NamedTuple):
-    """A forwarding entry: the losses and NAT that the kernel applies to a frame, and the output interface."""
+    """A forwarding entry: a frame's effects and NAT, and the interface to which it goes."""
 
     to: int
-    losses: tuple[tuple[Loss, ...], ...] = ()
-    """The loss faults of the sending node, then the loss faults of the receiving node."""
+    sides: tuple[tuple[Effect, ...], ...] = ()
     mtu: int = 0
-    """The link's MTU if it has losses in either direction, else 0. A longer frame is a super-frame."""
+    """Both as in Passage."""
     rewrite: NatRewrite | None = None
     replaced: tuple[str | int, ...] = ()
     """The old values of the rewritten fields. They keep two flows from becoming identical in nat.py."""
+
+    @property
+    def has_losses(self) -> bool:
+        """Whether any of its effects is a loss."""
+        return any(effect.loss for side in self.sides for effect in side)
+
+    @property
+    def stages(self) -> tuple[Effect, ...]:
+        """The effects that need a lane of the delay line."""
+        return tuple(effect for side in self.sides for effect in side if not effect.loss)
 
 
 type Ways = Mapping[Pair | Flow, FastPathEntry]
@@ -76,10 +86,15 @@ class OpenedPort(NamedTuple):
     servers: tuple[PortServer, ...]
     timeout_s: int
 
+    @property
+    def ways(self) -> list[FastPathEntry]:
+        """The entries to and from all its servers."""
+        return [way for server in self.servers for way in (server.there, server.back)]
+
 
 @dataclass(slots=True)
 class PermittedWays:
-    """The entries with loss or NAT that all nodes on their way permit."""
+    """The entries with effects or NAT that all nodes on their way permit."""
 
     ways: dict[Pair | Flow, FastPathEntry] = field(default_factory=dict)
     ports: list[OpenedPort] = field(default_factory=list)
@@ -87,27 +102,28 @@ class PermittedWays:
     """For each translation that the kernel applies: its connection's two flows, as nft prints them."""
 
 
-def permitted_loss_and_nat_entries(statements: Mapping[str, ForwardingRequest]) -> PermittedWays:
-    """Return the entries with loss or NAT. ``statements`` maps each node to its latest message."""
+def permitted_ways(statements: Mapping[str, ForwardingRequest]) -> PermittedWays:
+    """Return the entries with effects or NAT. ``statements`` maps each node to its latest message."""
     permitted = PermittedWays()
-    if not any(statement.lossy or statement.translations for statement in statements.values()):
+    has_effects = any(statement.has_effects for statement in statements.values())
+    if not has_effects and not any(statement.translations for statement in statements.values()):
         return permitted
     finder = ChainFinder(statements)
-    if any(statement.lossy for statement in statements.values()):
-        permitted.ways |= (
-            way for way, _ in zip(_lossy_pairs(statements, finder), range(WAYS_MAX), strict=False)
-        )
+    if has_effects:
+        permitted.ways |= islice(_impaired_pairs(statements, finder), WAYS_MAX)
     for chains in finder.find_chains():
         if not chains[0].steps[0][1].client.peer.port:
-            if not any(chain.there.mtu or chain.back.mtu for chain in chains):  # only ways apply losses
-                permitted.ports.append(_opened_port(chains))
+            port = _opened_port(chains)
+            # A loss sends super-frames to the switchboard, which does not know these connections.
+            if not any(way.has_losses for way in port.ways):
+                permitted.ports.append(port)
         elif len(permitted.ways) + 2 <= WAYS_MAX:
             _add_connection(permitted, chains[0])
     permitted.ports = list(_unambiguous_ports(permitted.ports))
     return permitted
 
 
-def _lossy_pairs(
+def _impaired_pairs(
     statements: Mapping[str, ForwardingRequest], finder: ChainFinder
 ) -> Iterator[tuple[Pair, FastPathEntry]]:
     for node, statement in statements.items():
@@ -115,8 +131,13 @@ def _lossy_pairs(
             if (port := statement.ports.get(wanted.interface)) is None:
                 continue
             owner, interface = finder.places.get((port.segment, wanted.mac), ("", 0))
-            passage = finder.passage(port.segment, node, owner) if owner == wanted.node else None
-            if passage is not None and passage.mtu:  # else it is a pair
+            if owner != wanted.node or interface == wanted.interface:
+                continue
+            receiver, between = statements[owner].ports[interface], finder.passage(port.segment, node, owner)
+            if between is None or port.is_isolated or receiver.is_isolated:
+                continue
+            passage = between_ports(port, between, receiver)
+            if passage.mtu and passage.is_possible:  # without an MTU, it is a pair
                 yield (wanted.interface, wanted.mac), FastPathEntry(interface, *passage)
 
 

@@ -47,6 +47,7 @@ _MNT_DETACH = 2
 _RESOLVE_NO_SYMLINKS, _RESOLVE_BENEATH, _RESOLVE_IN_ROOT = 0x4, 0x8, 0x10
 _PR_SET_DUMPABLE, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 4, 22, 38
 _PR_SET_SECUREBITS, _SECBIT_NOROOT = 28, 1
+_PR_SET_TIMERSLACK = 29
 _PR_SET_CHILD_SUBREAPER = 36
 _PR_SET_PDEATHSIG, _SIGKILL, _ADDR_NO_RANDOMIZE = 1, 9, 0x4_0000
 _SECCOMP_MODE_FILTER, _SECCOMP_SET_MODE_FILTER = 2, 1
@@ -258,6 +259,11 @@ def _prctl(option: int, value: int) -> None:
 def set_dumpable() -> None:
     """Make this process dumpable again after a UID change, so that its user owns its files in /proc."""
     _prctl(_PR_SET_DUMPABLE, 1)
+
+
+def make_timers_exact() -> None:
+    """Wake the calling thread on time. Linux otherwise adds up to 50 microseconds to each sleep."""
+    _prctl(_PR_SET_TIMERSLACK, 1)
 
 
 def set_parent_death_signal() -> None:

@@ -1,0 +1,115 @@
+"""The memory that a node shares with the delay line: a cell of counters for each effect of the node.
+
+The delay line only adds to the counters, and the node only reads them, so neither waits for the other.
+"""
+
+import mmap
+import os
+from enum import IntEnum
+
+from shoal.system.linux import syscalls
+
+from ....chaos.kernel_effects import Account, KernelCounts
+from ....datapath.counters import Counters
+from ....datapath.drops import DropReason
+from ....model.delays import DelayTotals
+
+CELLS = 4096
+"""For each node. Traffic whose effects find no cell takes the switchboard."""
+CHANGES = 0
+"""Cell 0 belongs to no effect. Its first number grows whenever another cell changes."""
+
+
+class Field(IntEnum):
+    """The numbers of a cell. From DELIVERED on, only the first effect of a lane has them, for all of it."""
+
+    EMPTY_AT = 0
+    """When the queue of a bandwidth is empty. The switchboard writes this, too."""
+    MATCHED = 1
+    DROPPED = 2
+    ARRIVED = 3
+    ARRIVED_BYTES = 4
+    DELIVERED = 5
+    DELAY_S = 6
+    LATE_S = 7
+    OVERFLOWED = 8
+    ORPHANED = 9
+    """The packets whose receiver has gone while they waited."""
+
+
+_FIELDS = len(Field)
+_BYTES = 8 * _FIELDS * CELLS
+
+
+def create_cells() -> int:
+    """Return the file descriptor of a node's cells. They take memory only once they are used."""
+    fd = syscalls.memfd_create("cells")
+    os.ftruncate(fd, _BYTES)
+    return fd
+
+
+def map_cells(fd: int) -> memoryview[float]:
+    """Return all numbers of a node's cells. They stay valid when the descriptor is closed."""
+    return memoryview(mmap.mmap(fd, _BYTES, trackfd=False)).cast("d")
+
+
+def cell_at(numbers: memoryview[float], cell: int) -> memoryview[float]:
+    """Return the numbers of one cell."""
+    return numbers[cell * _FIELDS : (cell + 1) * _FIELDS]
+
+
+class CellTable:
+    """Gives cells to a node's accounts, and passes the counts on to them."""
+
+    def __init__(self, numbers: memoryview[float], counters: Counters) -> None:
+        self._numbers, self._counters = numbers, counters
+        self._cells: dict[Account, int] = {}
+        """The account that was stated longest ago comes first."""
+        self._accounts: dict[int, Account] = {}
+        self._read: dict[int, list[float]] = {}
+        self._stated: set[Account] = set()
+        self._changes = 0.0
+
+    def begin_statement(self) -> None:
+        """Let the cells of earlier statements be used again, if others run out."""
+        self._stated.clear()
+
+    def cell_of(self, account: Account) -> int | None:
+        """Return the cell of an account in the current statement; None if the statement has used them all."""
+        if (cell := self._cells.pop(account, None)) is None:
+            if len(self._cells) < CELLS - 1:
+                cell = len(self._cells) + 1
+            elif (oldest := next(iter(self._cells))) not in self._stated:
+                cell = self._cells.pop(oldest)
+            else:
+                return None
+            self._accounts[cell], self._read[cell] = account, cell_at(self._numbers, cell).tolist()
+            account.share_queue(self._numbers, cell * _FIELDS + Field.EMPTY_AT)
+        self._cells[account] = cell
+        self._stated.add(account)
+        return cell
+
+    def account_at(self, cell: int) -> Account:
+        """Return the account that has a cell."""
+        return self._accounts[cell]
+
+    def pass_counts_on(self) -> DelayTotals:
+        """Give each account what was counted since the last call, and return the delays of that time."""
+        delays = DelayTotals()
+        if not self._accounts or self._numbers[CHANGES] == self._changes:
+            return delays
+        self._changes = self._numbers[CHANGES]
+        for cell, account in self._accounts.items():
+            before, now = self._read[cell], cell_at(self._numbers, cell).tolist()
+            if now == before:
+                continue
+            self._read[cell] = now
+            more = [new - old for new, old in zip(now, before, strict=True)]
+            matched, dropped, arrived, arrived_bytes, delivered = map(
+                int, more[Field.MATCHED : Field.DELAY_S]
+            )
+            account.add(KernelCounts(matched, matched, dropped, arrived, arrived_bytes))
+            delays += DelayTotals(delay_s=more[Field.DELAY_S], delivered=delivered, late_s=more[Field.LATE_S])
+            self._counters.count_fast_path_drops(DropReason.DELAY_LINE_FULL, int(more[Field.OVERFLOWED]))
+            self._counters.count_fast_path_drops(DropReason.PORT_DOWN, int(more[Field.ORPHANED]))
+        return delays

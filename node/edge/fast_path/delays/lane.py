@@ -1,0 +1,156 @@
+"""Decides when each frame of a lane is due, and counts what happens to it. Times are monotonic seconds."""
+
+import math
+from collections import deque
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from ....chaos.impairments.link import leaving_time
+from ..pairs import Effect
+from .cells import CHANGES, Field
+from .marks import LOST, RECEIVER_MASK
+
+HELD_MAX = 1 << 17
+HELD_BYTES_MAX = 1 << 28
+"""The frames and the bytes that wait in one lane. More are lost."""
+LOST_HELD_MAX = 4096
+"""Lost frames keep their places up to this number, because the kernel finds the first of a queue fastest."""
+TCP_HEADERS_BYTES = 52
+"""Those of IPv4, and of TCP with timestamps. The queue does not tell how a super-frame would be cut."""
+
+type Arrival = tuple[int, int, int, int, int]
+"""A frame's number, its mark, the seconds and microseconds of its Unix time, and its IP packet's length."""
+type Verdict = tuple[int, int]
+"""A frame's number with 0, for all frames up to it; or with the mark that this frame alone gets."""
+type _Held = tuple[float, int, int, int, int, float]
+"""A frame's due time, number, mark, packets, their bytes, and its time of arrival."""
+
+
+class Stage(NamedTuple):
+    """An effect on the way of a lane's frames."""
+
+    effect: Effect
+    cell: memoryview[float]
+    empty_at: memoryview[float]
+    """One number: when the queue of its bandwidth is empty."""
+    node: memoryview[float]
+    """All cells of its node."""
+
+
+class Lane:
+    """Holds the numbers of the frames that wait in one queue of the kernel. ``mtu`` is that of their way."""
+
+    def __init__(self, stages: Sequence[Stage], mtu: int) -> None:
+        self._stages, self._mtu = stages, mtu
+        self._has_bandwidth = any(stage.effect.bits_per_s for stage in stages)
+        self._delay_s = sum(stage.effect.delay_s for stage in stages)
+        self._held: deque[_Held] = deque()
+        self._held_bytes = self._lost_held = 0
+        self._released = 0, 0.0
+        """The number of frames in the last verdicts, and the sum of their due times."""
+
+    @property
+    def next_due(self) -> float:
+        """When the first frame is due; inf if none waits."""
+        return self._held[0][0] if self._held else math.inf
+
+    def admit(self, arrivals: Sequence[Arrival], unix_now: float, now: float) -> list[Verdict]:
+        """Take new frames. Return the verdicts of those that must leave at once, as lost."""
+        held, mtu, refused, matched = self._held, self._mtu, [], 0
+        for number, mark, seconds, microseconds, length in arrivals:
+            packets, size = 1, length
+            if length > mtu:
+                packets = -((TCP_HEADERS_BYTES - length) // (mtu - TCP_HEADERS_BYTES))
+                size += (packets - 1) * TCP_HEADERS_BYTES
+            if len(held) >= HELD_MAX or self._held_bytes >= HELD_BYTES_MAX:
+                self.count_overflow(packets)
+                refused.append((number, mark | LOST))
+                continue
+            matched += packets
+            age_s = unix_now - seconds - microseconds * 1e-6
+            arrived = now - age_s if age_s > 0 else now  # the machine's clock can be set back
+            due = (
+                self._pass_stages(arrived, packets, size) if self._has_bandwidth else arrived + self._delay_s
+            )
+            if due is not None:
+                self._held_bytes += size
+                held.append((due, number, mark, packets, size, arrived))
+            elif self._lost_held < LOST_HELD_MAX:
+                self._lost_held += 1
+                held.append((0.0, number, mark | LOST, 0, 0, 0.0))
+            else:
+                refused.append((number, mark | LOST))
+        for stage in self._stages:
+            stage.cell[Field.MATCHED] += matched
+        self._announce()
+        return refused
+
+    def _pass_stages(self, at: float, packets: int, size: int) -> float | None:
+        """Return when a frame has passed all stages; None if one of them has no room for it."""
+        for effect, cell, empty_at, _ in self._stages:
+            if effect.bits_per_s:
+                wire_bytes = size + packets * effect.header_bytes
+                leaves = leaving_time(at, empty_at[0], wire_bytes, effect.bits_per_s, effect.queue_bytes)
+                if leaves is None:
+                    cell[Field.DROPPED] += packets
+                    return None
+                at = empty_at[0] = leaves
+            at += effect.delay_s
+        return at
+
+    def release(self, now: float) -> list[Verdict]:
+        """Return the verdicts of the frames that are due. Call record_release() when they are sent."""
+        held, verdicts, last = self._held, [], None
+        frames = all_packets = all_bytes = 0
+        all_due = all_delay_s = 0.0
+        while held and held[0][0] <= now:
+            due, number, mark, packets, size, arrived = held.popleft()
+            if mark & LOST:
+                self._lost_held -= 1
+                verdicts += [(number, mark)] if last is None else [(last, 0), (number, mark)]
+                last = None
+                continue
+            last = number
+            frames += 1
+            all_packets += packets
+            all_bytes += size
+            all_due += due
+            all_delay_s += due - arrived
+        if last is not None:
+            verdicts.append((last, 0))
+        self._held_bytes -= all_bytes
+        for effect, cell, _, _ in self._stages:
+            cell[Field.ARRIVED] += all_packets
+            cell[Field.ARRIVED_BYTES] += all_bytes + all_packets * effect.header_bytes
+        if self._has_bandwidth or self._delay_s:
+            self._released = frames, all_due
+            self._stages[0].cell[Field.DELAY_S] += all_delay_s
+        return verdicts
+
+    def record_release(self, at: float) -> None:
+        """Measure the lateness of the last release, whose frames have arrived at this time on average."""
+        (frames, all_due), cell = self._released, self._stages[0].cell
+        cell[Field.DELIVERED] += frames
+        cell[Field.LATE_S] += max(0.0, frames * at - all_due)
+        self._announce()
+
+    def count_overflow(self, packets: int) -> None:
+        """Count packets for which the delay line had no room."""
+        self._stages[0].cell[Field.OVERFLOWED] += packets
+        self._announce()
+
+    def lose_frames_for(self, receivers: Collection[int]) -> None:
+        """Count and lose the frames whose receivers have gone."""
+        for _ in range(len(self._held)):
+            frame = _, number, mark, packets, size, _ = self._held.popleft()
+            if mark & RECEIVER_MASK in receivers and not mark & LOST:
+                self._stages[0].cell[Field.ORPHANED] += packets
+                self._held_bytes -= size
+                self._lost_held += 1
+                frame = 0.0, number, mark | LOST, 0, 0, 0.0
+            self._held.append(frame)
+        self._announce()
+
+    def _announce(self) -> None:
+        for stage in self._stages:
+            stage.node[CHANGES] += 1
