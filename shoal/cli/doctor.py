@@ -196,7 +196,7 @@ def _check_fast_path() -> DoctorCheckResult:
         reason = fast_path.describe_fast_path_limits(Path(folder))
     if not reason:
         return DoctorCheckResult(
-            "ok", "containers use the kernel fast path, except during captures and most faults"
+            "ok", "containers use the kernel fast path, also under delay, loss and bandwidth"
         )
     reason = reason.strip().partition("\n")[0]  # nft goes on with the rule, and marks a place in it
     if reason.startswith(SLOWER):

@@ -11,6 +11,7 @@ from shoal.node.chaos.effects import CombinedFaultEffect
 from shoal.node.chaos.faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
 from shoal.node.chaos.impairments.calls import CallFault
 from shoal.node.chaos.impairments.catalog import KINDS
+from shoal.node.chaos.impairments.link import Bandwidth, Delay
 from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault, Stage
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Loss
@@ -112,9 +113,15 @@ def test_a_fault_that_only_drops_comes_before_the_others(kind: PacketFault) -> N
     assert (kind.stage <= Stage.LOSS) == (kind.harm is Harm.DROPS)
 
 
-@pytest.mark.parametrize("kind", [kind for kind in PACKET_FAULTS if kind.fast_path_loss_rate], ids=repr)
-def test_the_kernel_stands_in_only_for_random_loss(kind: PacketFault) -> None:
-    in_kernel = Loss(kind.fast_path_loss_rate)
+@pytest.mark.parametrize("kind", [kind for kind in PACKET_FAULTS if kind.kernel_effect], ids=repr)
+def test_the_kernel_stands_in_only_for_what_it_does_itself(kind: PacketFault) -> None:
+    loss, bits_per_s, queue_bytes, delay_s = kind.kernel_effect
+    if loss:
+        in_kernel = Loss(loss)
+    elif bits_per_s:
+        in_kernel = Bandwidth(bits_per_s, queue_bytes)
+    else:
+        in_kernel = Delay(delay_s)
     assert harm_to_each_segment(kind, SUPER_FRAMES) == harm_to_each_segment(in_kernel, SUPER_FRAMES)
 
 

@@ -373,6 +373,11 @@ class FastPathClient:
         return heartbeats is not None and time.monotonic() - heartbeats.forwarded_at > STALLED_S
 
     @property
+    def has_nat(self) -> bool:
+        """Whether the kernel can translate connections."""
+        return self._fast_path.has_nat
+
+    @property
     def limit(self) -> str:
         """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
         return self._fast_path.limit

@@ -94,7 +94,7 @@ class KernelStack:
 
     async def _offer_to_fast_path(self) -> None:
         direct, handover = self._keeper.direct, self._lan.handover
-        if direct is None or direct.limit:
+        if direct is None or not direct.has_nat:
             return
         _, (fd,) = await self._keeper.call_with_descriptors(
             MachineRequestHandlers.open_netfilter_socket, (), ANSWER_S

@@ -6,11 +6,13 @@ from dataclasses import replace
 
 from shoal.engines.simulator.loop import VirtualClock
 from shoal.engines.simulator.world import World
-from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathPolicy, LinkLossRates
+from shoal.node.chaos.fast_path_allowlist import NONE, FastPathAllowlist
+from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Loss
+from shoal.node.chaos.kernel_effects import KernelCounts
 from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.interfaces import Clock, Timer
@@ -153,7 +155,7 @@ def test_containers_that_may_not_talk_to_each_other_are_left_to_the_switchboard(
     play(scenario, nodes=3)
 
 
-def test_only_plain_loss_that_nobody_records_is_left_to_the_kernel() -> None:
+def test_only_plain_faults_are_left_to_the_kernel_and_loss_only_if_nobody_records() -> None:
     async def scenario(world: World) -> None:
         policy, (first, second, third), app = await swarm(world)
         agent = world.running_agent("node-1")
@@ -162,25 +164,36 @@ def test_only_plain_loss_that_nobody_records_is_left_to_the_kernel() -> None:
         policy.listeners.append(lambda: heard.append(policy.current_allowlist()))
         scope = Scope(("node-2",), Direction.OUTGOING, (Plane.DATA,), networks=("app",))
         loss = faults.inject_fault(FaultInjectionRequest(Loss(0.1), scope, 5.0), now)
-        plain = {(app, second): LinkLossRates(1450, ((1, 0.1),), ())}
-        assert (heard[-1].nodes[app], heard[-1].lossy) == ((first, third), plain)
+        delay = faults.inject_fault(FaultInjectionRequest(Delay(0.1), scope, 5.0), now)
+        plain = heard[-1].impaired
+        ((mtu, (lost, delayed), incoming),) = plain.values()
+        assert (heard[-1].nodes[app], list(plain), mtu, incoming) == (
+            (first, third),
+            [(app, second)],
+            1450,
+            (),
+        )
+        assert (lost.effect.loss, delayed.effect.delay_s) == (0.1, 0.1)
+        faults.end_faults([delay.id], now)
+        plain = heard[-1].impaired
 
         stop = agent.switchboard.observers.add(lambda *_: None, is_passive=True)
-        assert not heard[-1].lossy
+        assert not heard[-1].impaired
         stop()
         for kind, where in (
             (Loss(0.1, burst=2), scope),
             (Loss(0.1), replace(scope, ports=(4789,))),
-            (Delay(0.1), scope),
+            (Delay(0.1, 0.01), scope),
+            (Delay(2), scope),
         ):
-            assert heard[-1].lossy == plain
+            assert heard[-1].impaired == plain
             other = faults.inject_fault(FaultInjectionRequest(kind, where, 5.0), now)
-            assert not heard[-1].lossy
+            assert not heard[-1].impaired
             faults.end_faults([other.id], now)
 
-        policy.record_kernel_packet_losses(1, 100, 9)
+        lost.account.add(KernelCounts(100, 9, dropped=9))
         faults.end_faults([loss.id], now)
-        policy.record_kernel_packet_losses(1, 10, 1)  # the kernel's last counts come after the end
+        lost.account.add(KernelCounts(10, 1, dropped=1))  # the kernel's last counts come after the end
         assert (faults.fault_counts(now)[0].matched, faults.fault_counts(now)[0].hits) == (110, 10)
         assert agent.counters.total_dropped(DropReason.UNDERLAY_FAULT) == 10
 

@@ -9,14 +9,16 @@ from unittest.mock import Mock
 
 import pytest
 
-from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathPolicy
+from shoal.node.chaos.fast_path_allowlist import NONE, FastPathAllowlist
+from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.datapath.counters import Counters
 from shoal.node.edge.fast_path import client
 from shoal.node.edge.fast_path.client import FastPathClient, FastPathConnection
+from shoal.node.edge.fast_path.delays.cells import create_cells
 from shoal.node.keeper import messages
 from tests.support.waiting import TIMEOUT_S
 
-GREETING = {"number": 1, "lacking": "", "has_ways": False, "limit": "this kernel is old"}
+GREETING = {"number": 1, "lacking": "", "has_ways": False, "has_nat": False, "limit": "this kernel is old"}
 IDLE_METER = Mock(is_counting=lambda: False)
 
 
@@ -33,7 +35,11 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
     lost: list[str] = []
 
     async def scenario() -> None:
-        files = [*(os.open(os.devnull, os.O_RDONLY) for _ in range(2)), socket.socket().detach()]
+        files = [
+            *(os.open(os.devnull, os.O_RDONLY) for _ in range(2)),
+            socket.socket().detach(),
+            create_cells(),
+        ]
         connection = FastPathConnection(near, GREETING, files)
         direct = FastPathClient(connection, policy, wires, Counters(), lost.append, IDLE_METER)
         for _ in range(2000):  # as when connections come and go; far more than the socket holds
@@ -67,7 +73,11 @@ def test_only_a_new_pair_waits_for_the_rest_after_a_response(
     wires = SimpleNamespace(ends={}, destinations={}, noticed=None)
 
     async def scenario() -> None:
-        files = [*(os.open(os.devnull, os.O_RDONLY) for _ in range(2)), socket.socket().detach()]
+        files = [
+            *(os.open(os.devnull, os.O_RDONLY) for _ in range(2)),
+            socket.socket().detach(),
+            create_cells(),
+        ]
         connection = FastPathConnection(near, GREETING, files)
         direct = FastPathClient(connection, policy, wires, Counters(), Mock(), IDLE_METER)
         direct.send_forwarding_request_now()

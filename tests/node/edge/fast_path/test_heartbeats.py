@@ -38,6 +38,7 @@ def test_traffic_ends_within_half_a_second_however_late_the_process_is(seed):
 def test_the_kernel_forwards_only_between_hosts_that_answer():
     script = """
 import select, time
+from pathlib import Path
 from shoal.node.edge.fast_path.process import FastPathController
 from shoal.node.edge.fast_path.heartbeats import HeartbeatResponder
 from shoal.node.keeper import messages
@@ -45,7 +46,7 @@ from shoal.node.edge.sockets.link_state import CarrierProbe
 
 run_ip_batch(["link add eth0 up type veth peer name cable", "link set cable up"])
 run_ip_batch(["address add 10.9.0.2 dev eth0"])
-controller, kept = FastPathController("", needs_heartbeats=True), []
+controller, kept = FastPathController("", Path(), needs_heartbeats=True), []
 for address, interface in (("127.0.0.1", client), ("10.9.0.2", task)):
     mac = "02:00:00:00:00:0" + address[-1]
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("namespaces")]
 
 BEGIN = """
 import socket
-from shoal.node.edge.fast_path.pairs import Loss
+from shoal.node.edge.fast_path.pairs import Effect
 from shoal.node.edge.fast_path.rules import ForwardingRuleManager
 from shoal.node.edge.fast_path.ways import NatRewrite, FastPathEntry
 from shoal.node.keeper.interfaces import run_ip_batch
@@ -52,13 +52,13 @@ rules.replace_entries({}, {})
 
 def test_the_kernel_takes_every_rate_and_as_many_losses_as_a_node_can_have() -> None:
     script = f"""
-losses = (Loss(0, 1e-15), *(Loss(number, 1.0) for number in range(1, {FAULTS_MAX})))
+losses = (Effect(0, 1e-15), *(Effect(number, 1.0) for number in range(1, {FAULTS_MAX})))
 rules = ForwardingRuleManager()
 rules.replace_entries({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): FastPathEntry(task, (losses, losses), 1450)}})
 with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
     packets.sendto(bytes([255] * 60), ("client-peer", 0))
 for asked in ([0], [1, 2], [1]):
-    print(*rules.read_and_reset_loss_counts(asked), sep="\\n")
+    print(*rules.losses.read_and_reset(asked), sep="\\n")
 """
     assert in_namespaces(script) == ["(0, 1, 0)", "(1, 1, 1)", "(2, 1, 0)", "(1, 0, 0)"]
 
@@ -67,8 +67,8 @@ def test_connections_share_the_rules_of_their_losses() -> None:
     """With rules for each, a fault took seconds to reach 1,000 connections, and its counts came late."""
     script = """
 rules = ForwardingRuleManager()
-for losses in ((), ((Loss(1, 0.1),),)):
-    lossy = way._replace(losses=losses, mtu=1450)
+for losses in ((), ((Effect(1, 0.1),),)):
+    lossy = way._replace(sides=losses, mtu=1450)
     flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in range(5000, 5300)]
     rules.replace_entries({}, {flow: lossy._replace(replaced=flow) for flow in flows})
 count()
@@ -101,7 +101,7 @@ def send(mac, prefix, protocol, header):
 
 recent_flows.FLOWS_MAX = 2
 rules = ForwardingRuleManager()
-lossy = FastPathEntry(task, ((Loss(0, 1e-15),),), 1450)
+lossy = FastPathEntry(task, ((Effect(0, 1e-15),),), 1450)
 rules.replace_entries({(client, "02:00:00:00:00:01"): task}, {(client, "02:00:00:00:00:02"): lossy})
 packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 switchboard = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)

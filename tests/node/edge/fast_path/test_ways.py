@@ -4,19 +4,19 @@ import pytest
 from msgspec.structs import replace
 
 from shoal.node.edge.fast_path.pairs import (
+    Effect,
     ForwardingRequest,
-    Loss,
-    LossyLink,
+    ImpairedLink,
     Neighbor,
     Port,
     RequestedForwardingEntry,
     StatedTranslation,
     TcpPeer,
 )
-from shoal.node.edge.fast_path.ways import FastPathEntry, NatRewrite, permitted_loss_and_nat_entries
+from shoal.node.edge.fast_path.ways import FastPathEntry, NatRewrite, permitted_ways
 from tests.node.edge.fast_path.test_pairs import MAC, ONE, PORT, SAID, TWO
 
-LOSS, OTHER_LOSS = Loss(1, 0.1), Loss(2, 0.2)
+LOSS, OTHER_LOSS = Effect(1, 0.1), Effect(2, 0.2)
 BALANCER = "02:42:0a:00:01:09"
 PEERS = (
     TcpPeer(MAC[ONE], "10.0.1.7", 5000),
@@ -33,7 +33,7 @@ def balanced(client, called, source, task):
 
 
 def ways_of(statements):
-    return permitted_loss_and_nat_entries(statements).ways
+    return permitted_ways(statements).ways
 
 
 CLIENT = replace(
@@ -45,9 +45,11 @@ TASK = replace(SAID[TWO], wanted=(RequestedForwardingEntry(PORT[TWO], BALANCER, 
 
 
 def lossy(
-    said: ForwardingRequest, node: str, outgoing: tuple[Loss, ...], incoming: tuple[Loss, ...]
+    said: ForwardingRequest, node: str, outgoing: tuple[Effect, ...], incoming: tuple[Effect, ...]
 ) -> ForwardingRequest:
-    return replace(said, nodes={"app": ()}, lossy=(LossyLink("app", node, 1450, outgoing, incoming),))
+    return replace(
+        said, nodes={"app": ()}, impaired=(ImpairedLink("app", frozenset({node}), 1450, outgoing, incoming),)
+    )
 
 
 def test_a_frame_meets_the_losses_of_its_sender_and_then_of_its_receiver() -> None:
@@ -154,12 +156,12 @@ def test_a_chain_needs_every_router_and_no_narrow_link():
 
 def test_the_kernel_opens_connections_only_if_it_reaches_all_tasks():
     said = through_the_mesh(0, TASKS)
-    (port,) = permitted_loss_and_nat_entries(said).ports
+    (port,) = permitted_ways(said).ports
     assert ([server.reply[1] for server in port.servers], port.timeout_s) == ([*TASKS], 900)
     one_task_has_a_fault = replace(said[TWO], ports={PORT[TWO]: said[TWO].ports[PORT[TWO]]})
-    assert permitted_loss_and_nat_entries(said | {TWO: one_task_has_a_fault}).ports == []
+    assert permitted_ways(said | {TWO: one_task_has_a_fault}).ports == []
     under_loss = lossy(said[TWO], ONE, (LOSS,), ())
-    assert permitted_loss_and_nat_entries(said | {TWO: under_loss}).ports == []
+    assert permitted_ways(said | {TWO: under_loss}).ports == []
 
 
 def test_the_kernel_opens_no_connections_at_two_ports_with_the_same_server():
@@ -167,4 +169,4 @@ def test_the_kernel_opens_no_connections_at_two_ports_with_the_same_server():
     by_host, *_ = translations = said[ONE].translations
     second_port = replace(by_host, called=replace(by_host.called, port=8081))
     said[ONE] = replace(said[ONE], translations=(*translations, second_port))
-    assert permitted_loss_and_nat_entries(said).ports == []
+    assert permitted_ways(said).ports == []
