@@ -71,19 +71,15 @@ class Underlay(Protocol):
 
 @runtime_checkable
 class ScheduledDeliveryUnderlay(Protocol):
-    """A transport between nodes that can deliver a datagram at a specified time.
+    """A transport between nodes that must know when a datagram's delay has ended.
 
-    This makes injected delays more accurate: a delayed datagram is sent ahead of time, so its real transit
-    time is not added to the delay.
+    A link between sites begins its own delay at that time, and a socket measures the lateness from it.
     """
-
-    lead_s: float
-    """How many seconds before its due time the underlay accepts a datagram."""
 
     def send_at(
         self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
     ) -> bool:
-        """Send a datagram to another node, which gets it no earlier than the time ``due``.
+        """Send a datagram to another node, whose delay has ended at the time ``due``.
 
         Return False if the datagram was refused at once.
         """

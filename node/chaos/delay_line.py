@@ -26,11 +26,6 @@ class DelayedCallbackQueue:
         if self._waiting[0][1] == self._added:
             self._arm_timer()
 
-    @property
-    def is_empty(self) -> bool:
-        """Whether no callback is waiting."""
-        return not self._waiting
-
     def can_skip_queue(self, due: float) -> bool:
         """Return whether a packet can skip the queue, because it is already due and nothing is waiting."""
         return not self._waiting and due <= self._clock.now()

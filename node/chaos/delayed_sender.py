@@ -1,4 +1,4 @@
-"""Sends datagrams to other nodes so that they arrive at the end of their delays."""
+"""Sends datagrams to other nodes at the end of their delays."""
 
 from collections.abc import Callable
 from functools import partial
@@ -39,12 +39,9 @@ class DelayedSender:
 
     def send_at(self, route: Route, datagram: bytes, due: float, copies: int = 1) -> bool:
         """Send a datagram that should arrive at ``due``. Return False if the underlay refuses it at once."""
-        leaves = due
-        if self._timed is not None:
-            leaves -= self._timed.lead_s
-            if copies == 1 and self._line.can_skip_queue(leaves):
-                return self._timed.send_at(*route, datagram, due)
-        self.hold(leaves, datagram, partial(self._send_after_delay, route, due), copies)
+        if self._timed is not None and copies == 1 and self._line.can_skip_queue(due):
+            return self._timed.send_at(*route, datagram, due)
+        self.hold(due, datagram, partial(self._send_after_delay, route, due), copies)
         return True
 
     def hold(self, until: float, datagram: bytes, act: Callable[[bytes], None], copies: int = 1) -> None:

@@ -14,9 +14,6 @@ AHEAD_S_MAX = 1.0
 """Later times get no alarm: a millisecond means little there, and most such timers are cancelled."""
 TIMES_MAX = 32_768
 """The most alarms that can be pending. Further timers are only as exact as the event loop."""
-WAKING_S = 0.00012
-"""About how long a sleeping process needs from an alarm to its callback."""
-SPINS_MAX = 4000
 
 
 class EventLoopAlarm:
@@ -67,14 +64,3 @@ def wake_loop_at(loop: asyncio.AbstractEventLoop, when: float) -> None:
     if alarm is None:
         alarm = _alarms[loop] = EventLoopAlarm(loop)
     alarm.wake_at_time(when)
-
-
-def spin_until(when: float) -> None:
-    """Busy-wait until time.monotonic() reaches ``when``.
-
-    This is meant for waits of about 0.1 ms (WAKING_S), for which sleeping is too inexact.
-    """
-    for _ in range(SPINS_MAX):  # limited, because a virtual clock may stand still while a process computes
-        if time.monotonic() >= when:
-            return
-    time.sleep(max(0.0, when - time.monotonic()))

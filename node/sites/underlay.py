@@ -7,7 +7,7 @@ from ..chaos.kernel_effects import Effects
 from ..chaos.senders import MARK
 from ..chaos.underlay import ENCAPSULATION_BYTES, ESP_HEADERS_BYTES, HEADERS_BYTES
 from ..datapath.drops import DropReason
-from ..interfaces import Channel, ScheduledDeliveryUnderlay, Underlay
+from ..interfaces import Channel, Underlay
 from ..wire import esp, ethernet
 from ..wire.super_frame import segment_count
 from .links import SiteLinks
@@ -24,7 +24,6 @@ class LinkedUnderlay:
         self._inner, self._links, self._name_of = inner, links, name_of
         self._clock, self._counters = links.parts.clock, links.parts.counters
         self._sender = DelayedSender(inner, self._clock, links.parts.lateness, self._count_lost)
-        self.lead_s = inner.lead_s if isinstance(inner, ScheduledDeliveryUnderlay) else 0.0
         self.register_receiver, self.change_udp_port = inner.register_receiver, inner.change_udp_port
 
     @property

@@ -6,14 +6,10 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import partial
 from time import monotonic
 
-from ...chaos.delay_line import DelayedCallbackQueue
 from ...chaos.lateness import LatenessMeter
 from ...interfaces import Channel
-from ..alarm import WAKING_S, spin_until
-from ..clock import SystemClock
 from .local_links import Timed
 from .sender_check import UdpSenderTrustCache
 
@@ -24,8 +20,6 @@ BULK_BYTES = 6144
 """A shorter read is not worth joining. Towards DELIVERED_MAX, so many joined bytes count as one datagram."""
 FETCHED_MAX = 512
 """Reads from the socket that are queued ahead of delivery. Each has up to 64 datagrams, or 64 KB."""
-LEAD_S = 0.001
-"""A delayed datagram is sent this long before it is due, so none waits here for more than a millisecond."""
 _NOTES_BYTES = socket.CMSG_SPACE(4)
 
 Receive = Callable[[Channel, str, bytes], None]
@@ -56,9 +50,6 @@ class DatagramReceiver:
     _fetched: deque[tuple[bytes, int, str, float]] = field(init=False, default_factory=deque)
     """Data, the size of each datagram in it, the sender, and the due time or 0."""
     _is_due: bool = field(init=False, default=False)
-    _line: DelayedCallbackQueue = field(
-        init=False, default_factory=lambda: DelayedCallbackQueue(SystemClock())
-    )
 
     def read(self) -> None:
         """Move the UDP socket's waiting datagrams into the queue, and start to deliver them to the node."""
@@ -67,33 +58,17 @@ class DatagramReceiver:
             self._deliver_batch()
 
     def deliver_unix_socket_datagrams(self, source: str, datagrams: list[Timed]) -> None:
-        """Deliver datagrams that came from the node ``source`` over a Unix socket, each at its due time.
+        """Deliver datagrams that came from the node ``source`` over a Unix socket.
 
         UDP datagrams that have already arrived are delivered first, to keep the order.
         """
         self._drain_socket()
-        for datagram, due in datagrams:
-            if not due or self._line.can_skip_queue(due):
-                self._fetched.append((datagram, len(datagram), source, due))
-            else:
-                self._hold_until_due(source, datagram, min(monotonic() + LEAD_S, due))
+        self._fetched.extend((datagram, len(datagram), source, due) for datagram, due in datagrams)
         # A link is read only as fast as this delivers, so that the queue cannot grow.
         while len(self._fetched) > FETCHED_MAX:
             self._deliver_batch()
         if not self._is_due:
             self._deliver_batch()
-
-    def _hold_until_due(self, source: str, datagram: bytes, due: float) -> None:
-        # Only for the first in the line: a busy node is awake anyway, and has no time to spin.
-        wakes_at = due - WAKING_S if self._line.is_empty else due
-        self._line.schedule_callback(wakes_at, partial(self._deliver_delayed_datagram, source, datagram, due))
-
-    def _deliver_delayed_datagram(self, source: str, datagram: bytes, due: float) -> None:
-        spin_until(due)
-        if self._receiver.fileno() >= 0:  # else the channel has moved or was closed
-            self._fetched.append((datagram, len(datagram), source, due))
-            if not self._is_due:
-                self._deliver_batch()
 
     def _drain_socket(self) -> None:
         """Drain the socket's receive buffer into the queue.

@@ -5,8 +5,7 @@ overflows after six. A Unix socket makes the sender wait instead. Peers that hav
 network namespace get ordinary UDP datagrams. Both ends must belong to this user or to root.
 
 The first message on a connection is the sender's IP address. Each later message holds datagrams, each after a
-header. Both nodes have the same monotonic clock, so a datagram that a fault delays can be sent early, and
-wait at its receiver.
+header. Both nodes have the same monotonic clock, so the receiver can measure how late a delayed datagram is.
 """
 
 import asyncio
@@ -83,7 +82,7 @@ class UnixSocketLink:
     def send(self, datagram: bytes, due: float = 0.0) -> bool:
         """Send or queue a datagram; return False if the queue is full or the peer has disconnected.
 
-        ``due`` is the monotonic time at which the peer should deliver the datagram, or 0 for at once. Delayed
+        ``due`` is the monotonic time at which the datagram's delay has ended, or 0 without one. Delayed
         datagrams, except super-frames, are batched until the event loop's next iteration.
         """
         if not self._waiting:
@@ -276,7 +275,7 @@ class UnixSocketLinkListener:
 
 
 def _parse_datagrams(message: memoryview) -> Iterator[Timed]:
-    """Split a Unix socket message into its datagrams, and yield each with its delivery time.
+    """Split a Unix socket message into its datagrams, and yield each with its due time.
 
     If parsing fails, one empty datagram is yielded last, so that the receiver counts a malformed packet.
     """

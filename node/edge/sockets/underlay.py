@@ -26,16 +26,13 @@ import socket
 import struct
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import partial
 from time import monotonic
 
-from ...chaos.delay_line import DelayedCallbackQueue
 from ...chaos.lateness import LatenessMeter
 from ...errors import Unavailable
 from ...interfaces import Channel
-from ...wire.super_frame import SuperFrame, segment_count
-from ..clock import SystemClock
-from .datagram_receiver import LEAD_S, DatagramReceiver, Receive, Unpack, split_batch
+from ...wire.super_frame import SuperFrame
+from .datagram_receiver import DatagramReceiver, Receive, Unpack, split_batch
 from .local_links import UnixSocketLinkListener, UnixSocketLinkPool
 from .send_batching import Address, SendBatcher, send, send_batch
 from .sender_check import UdpSenderTrustCache
@@ -66,8 +63,6 @@ _MEMINFO_DROPS = 8
 class UdpUnderlay:
     """Sends and receives datagrams over UDP (see the underlay interfaces in node/interfaces.py)."""
 
-    lead_s = LEAD_S
-
     def __init__(self, address: str, udp_ports: Mapping[Channel, int]) -> None:
         """Open all sockets. Raises Unavailable, with advice, if an address or port cannot be used."""
         self._address = address
@@ -81,8 +76,6 @@ class UdpUnderlay:
         self._links = UnixSocketLinkPool(address, BUFFER_BYTES, self._count_refused_datagram)
         self._listeners: dict[Channel, UnixSocketLinkListener] = {}
         self._receive: Receive | None = None
-        self._line = DelayedCallbackQueue(SystemClock())
-        """Delayed datagrams for peers without a link."""
         self._overrun_before = 0
         """The kernel's drop counts of receiving sockets that were closed when a channel changed its port."""
         self._linked: dict[tuple[str, int], None] = {}
@@ -128,28 +121,17 @@ class UdpUnderlay:
     def send_at(
         self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
     ) -> bool:
-        """Send a delayed datagram, to be delivered at the monotonic time ``due``, at most 1 ms from now.
+        """Send a datagram whose delay has ended at the monotonic time ``due``, and measure its lateness.
 
-        If the destination node is on the same machine, the datagram is sent at once over a Unix socket, and
-        the receiver delays it. Otherwise the datagram is queued, and sent at ``due``.
+        A node on the same machine measures it on arrival, so that the time in its own queue counts too.
         """
         if self._batcher is not None and (
             link := self._links.link_to((destination, self._udp_ports[channel]))
         ):
             self._batcher.flush()
             return link.send(datagram, due)
-        self._line.schedule_callback(
-            due, partial(self._send_delayed, channel, destination, flow_hash, datagram, due)
-        )
-        return True
-
-    def _send_delayed(
-        self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
-    ) -> None:
         self.lateness.record_delivery(due, monotonic())
-        if self._loop is None or not self.send(channel, destination, flow_hash, datagram):
-            for _ in range(segment_count(datagram)):
-                self.refused_late()
+        return self._loop is not None and self.send(channel, destination, flow_hash, datagram)
 
     def _count_refused_datagram(self) -> None:
         self.refused_late()

@@ -18,13 +18,13 @@ from tests.shoal.engines.simulator.play import play, settle
 @pytest.mark.parametrize(
     ("delay_s", "age_s", "leaves_s", "due_s"),
     [
-        (0.05, 0.0, 0.049, 0.05),
-        (0.05, 0.01, 0.039, 0.04),
-        (0.001, 0.0002, 0, 0.0008),
+        (0.05, 0.0, 0.05, 0.05),
+        (0.05, 0.01, 0.04, 0.04),
+        (0.001, 0.0002, 0.0008, 0.0008),
         (0.001, 0.01, 0, -0.009),
     ],
 )
-def test_a_delay_counts_from_the_container_and_ends_at_the_receiver(delay_s, age_s, leaves_s, due_s) -> None:
+def test_a_delay_counts_from_the_container(delay_s, age_s, leaves_s, due_s) -> None:
     async def scenario(world: World) -> None:
         begun, sent = world.clock.now(), []
 
@@ -35,7 +35,7 @@ def test_a_delay_counts_from_the_container_and_ends_at_the_receiver(delay_s, age
         table = FaultTable(random.Random(1))
         table.frame_sent_at = lambda now: now - age_s
         table.inject_fault(FaultInjectionRequest(Delay(delay_s), Scope(), 10.0), begun)
-        inner = SimpleNamespace(lead_s=0.001, send_at=send_at)
+        inner = SimpleNamespace(send_at=send_at)
         underlay = FaultyUnderlay(inner, table, world.clock, Names(), pytest.fail, pytest.fail)
         assert underlay.send(Channel.DATA, "127.0.0.3", 0, b"datagram")
         await settle(world)

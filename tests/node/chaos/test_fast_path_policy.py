@@ -132,10 +132,20 @@ def test_a_fault_of_one_container_brings_its_frames_back_and_follows_its_name() 
             )
         )
         scope = Scope(planes=(Plane.CONTAINERS,), containers=("on-node-1", "later"))
-        fault = faults.inject_fault(FaultInjectionRequest(Delay(0.1), scope, 5.0), clock.now())
+        fault = faults.inject_fault(FaultInjectionRequest(Delay(0.1, 0.01), scope, 5.0), clock.now())
         await containers.rename("other", "later")
         faults.end_faults([fault.id], clock.now())
         assert heard == [{"other"}, set(), {"on-node-1", "other"}]
+
+        def delayed() -> set[str]:
+            return {ids[port[:12]] for port in policy.current_allowlist().impaired_ports}
+
+        await containers.rename("later", "other")
+        heard.clear()
+        policy.listeners[:] = [lambda: heard.append(delayed())]
+        faults.inject_fault(FaultInjectionRequest(Delay(0.1), scope, 5.0), clock.now())
+        await containers.rename("other", "later")
+        assert heard == [{"on-node-1"}, {"on-node-1", "other"}]
 
     play(scenario, nodes=3)
 

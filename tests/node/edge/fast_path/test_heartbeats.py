@@ -51,7 +51,7 @@ for address, interface in (("127.0.0.1", client), ("10.9.0.2", task)):
     mac = "02:00:00:00:00:0" + address[-1]
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     controller.answer(near, {"node": address})
-    beats = socket.socket(fileno=messages.receive(far)[1][3])
+    beats = socket.socket(fileno=messages.receive(far)[1][4])
     kept += far, HeartbeatResponder(beats, CarrierProbe(address).has_carrier)
     controller.answer(near, {
         "number": 1,

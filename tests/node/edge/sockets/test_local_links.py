@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from shoal.node.edge.sockets import datagram_receiver, local_links, underlay
+from shoal.node.edge.sockets import local_links, underlay
 from shoal.node.interfaces import Channel
 from shoal.node.wire import vxlan
 from shoal.node.wire.super_frame import cut, segment_count
@@ -141,10 +141,8 @@ async def test_a_busy_flow_keeps_its_order_while_many_others_come(ends: SimpleNa
 
 
 @pytest.mark.parametrize("links_max", [0, 1])
-async def test_delayed_datagrams_keep_their_order_and_are_never_early(monkeypatch, links_max: int) -> None:
+async def test_delayed_datagrams_keep_their_order_and_count_as_late(monkeypatch, links_max: int) -> None:
     monkeypatch.setattr(local_links, "LINKS_MAX", links_max)
-    monkeypatch.setattr(datagram_receiver, "LEAD_S", 1.0)
-    monkeypatch.setattr(datagram_receiver, "WAKING_S", 0.02)
     there, heard = some_address(), []
     ports = {Channel.DATA: free_port(there, socket.SOCK_DGRAM)}
     with (
@@ -155,12 +153,14 @@ async def test_delayed_datagrams_keep_their_order_and_are_never_early(monkeypatc
         receiver.register_receiver(
             lambda _channel, _source, datagram: heard.append((int(datagram), time.monotonic()))
         )
-        dues = [time.monotonic() + 0.05 + number / 5000 for number in range(100)]
+        dues = [time.monotonic() - 1 for _ in range(100)]
         for number, due in enumerate(dues):
             assert sender.send_at(Channel.DATA, there, 1, b"%d" % number, due)
         await until(lambda: len(heard) == len(dues))
     assert [number for number, _ in heard] == list(range(100))
-    assert all(arrived >= dues[number] - 1e-6 for number, arrived in heard)
+    totals = sender.lateness.totals + receiver.lateness.totals
+    assert totals.delivered == 100
+    assert totals.mean_late_s >= 1
 
 
 async def test_a_machine_joins_the_segments_that_another_has_cut(monkeypatch) -> None:
