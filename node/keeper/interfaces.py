@@ -11,52 +11,81 @@ IPV4, ARP, IPV6 = 0x0800, 0x0806, 0x86DD
 """Each EtherType gets a packet socket. One for ETH_P_ALL would see frames before the fast path's hook."""
 
 _SOL_PACKET, _VIRTIO_HEADER, _SKIP_QUEUE, _IGNORE_OUTGOING = 263, 15, 20, 23
-_ATTACH_FILTER = 26
-SHORT_BYTES_MAX = 1950
-"""IP frames up to this length go to one packet socket, longer ones to another (veth/packet_ring.py)."""
+_FANOUT, _FANOUT_PROGRAM = 18, 22
+_BY_PROGRAM, _NEW_GROUP = 6 << 16, 0x2000 << 16
+"""PACKET_FANOUT_CBPF and PACKET_FANOUT_FLAG_UNIQUEID. The lower 16 bits are the id of the group."""
+_ATTACH_FILTER, _TIMESTAMP = 26, 35
+SHORT_BYTES_MAX = 1936
+"""IP packets up to this length go to one ring, longer ones to another (veth/packet_ring.py)."""
+QUEUE_BYTES = 8 << 20
+"""What a packet socket without a ring may hold, if net.core.rmem_max allows it."""
 _ANY_BYTES = 0xFFFFFFFF
 
 
 def open_packet_sockets(node: int) -> list[int]:
     """Open the packet sockets that receive the frames sent by the containers of node number ``node``.
 
-    Frames are divided among five sockets by protocol and length. The file descriptors are returned in this
-    order: short IPv4 frames, ARP, long IPv4 frames, short IPv6 frames, long IPv6 frames.
+    Returns the file descriptors of seven: one for ARP, a fanout group of three for IPv4, and one for IPv6.
+    The first socket of a group gets all its frames, until ``steer_to_rings`` (veth/frame_queue.py).
     """
-    fds = []
-    short, long = (0, SHORT_BYTES_MAX), (SHORT_BYTES_MAX + 1, _ANY_BYTES)
-    sizes = (IPV4, *short), (ARP, 0, _ANY_BYTES), (IPV4, *long), (IPV6, *short), (IPV6, *long)
-    for protocol, shortest, longest in sizes:
-        kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
-        packets = socket.socket(socket.AF_PACKET, kind, socket.htons(protocol))
-        _attach_frame_filter(packets, node, shortest, longest)
-        packets.setsockopt(_SOL_PACKET, _VIRTIO_HEADER, 1)
-        packets.setsockopt(_SOL_PACKET, _IGNORE_OUTGOING, 1)
-        # The qdisc of an interface without carrier would accept frames and drop them silently.
-        packets.setsockopt(_SOL_PACKET, _SKIP_QUEUE, 1)
-        fds.append(packets.detach())
-    return fds
+    sockets = [_open_queue(node, ARP)]
+    for protocol in (IPV4, IPV6):
+        queue = _open_queue(node, protocol)
+        queue.setsockopt(_SOL_PACKET, _FANOUT, _BY_PROGRAM | _NEW_GROUP)
+        group = queue.getsockopt(_SOL_PACKET, _FANOUT) & 0xFFFF
+        for_rings = [_open_packet_socket(node, protocol) for _ in ("short", "long")]
+        for packets in for_rings:
+            packets.setsockopt(_SOL_PACKET, _FANOUT, _BY_PROGRAM | group)
+        sockets += queue, *for_rings
+    return [packets.detach() for packets in sockets]
 
 
-def _attach_frame_filter(packets: socket.socket, node: int, shortest: int, longest: int) -> None:
+def _open_queue(node: int, protocol: int) -> socket.socket:
+    packets = _open_packet_socket(node, protocol)
+    packets.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, QUEUE_BYTES // 2)  # the kernel doubles it
+    packets.setsockopt(socket.SOL_SOCKET, _TIMESTAMP, 1)
+    return packets
+
+
+def _open_packet_socket(node: int, protocol: int) -> socket.socket:
+    packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(protocol))
+    _attach_frame_filter(packets, node)
+    packets.setsockopt(_SOL_PACKET, _VIRTIO_HEADER, 1)
+    packets.setsockopt(_SOL_PACKET, _IGNORE_OUTGOING, 1)
+    # The qdisc of an interface without carrier would accept frames and drop them silently.
+    packets.setsockopt(_SOL_PACKET, _SKIP_QUEUE, 1)
+    return packets
+
+
+def _attach_frame_filter(packets: socket.socket, node: int) -> None:
     """Filter a packet socket so that it receives only frames from the containers of one node.
 
-    Frames must also be between ``shortest`` and ``longest`` bytes long. The filter is classic BPF, which
-    needs no privileges (Linux: networking/filter.rst).
+    The filter is classic BPF, which needs no privileges (Linux: networking/filter.rst).
     """
     steps = (
         (0x20, 0, 0, 0xFFFFF014),  # load the mark
-        (0x15, 0, 7, 0),  # has it none? The fast path marks the frames that its NAT takes
+        (0x15, 0, 4, 0),  # has it none? The fast path marks the frames that its NAT takes
         (0x20, 0, 0, 0xFFFFF008),  # load the interface index
         (0x74, 0, 0, 16),  # shift it right by 16 bits: the node's number is left
-        (0x15, 0, 4, node),  # is it this node's?
-        (0x80, 0, 0, 0),  # load the frame's length
-        (0x35, 0, 2, shortest),  # is it at least this?
-        (0x25, 1, 0, longest),  # and not more than this?
+        (0x15, 0, 1, node),  # is it this node's?
         (0x06, 0, 0, _ANY_BYTES),  # then keep the whole frame
         (0x06, 0, 0, 0),
     )
     _attach_filter(packets, steps)
+
+
+def steer_to_rings(member: socket.socket) -> None:
+    """Give the short frames of a fanout group to its second socket, and the long ones to its third.
+
+    A socket moves to the end of its group when it gets a ring, so the long frames' ring must be the newest.
+    """
+    steps = (
+        (0x80, 0, 0, 0),  # load the length, which lacks the Ethernet header here
+        (0x25, 1, 0, SHORT_BYTES_MAX),  # is it more than this?
+        (0x06, 0, 0, 1),
+        (0x06, 0, 0, 2),
+    )
+    _attach_filter(member, steps, (_SOL_PACKET, _FANOUT_PROGRAM))
 
 
 def filter_by_mark(opened: socket.socket, mark: int, *, is_wanted: bool) -> None:
@@ -66,10 +95,14 @@ def filter_by_mark(opened: socket.socket, mark: int, *, is_wanted: bool) -> None
     _attach_filter(opened, (*load_and_compare, (0x06, 0, 0, marked), (0x06, 0, 0, others)))
 
 
-def _attach_filter(packets: socket.socket, steps: tuple[tuple[int, int, int, int], ...]) -> None:
+def _attach_filter(
+    packets: socket.socket,
+    steps: tuple[tuple[int, int, int, int], ...],
+    option: tuple[int, int] = (socket.SOL_SOCKET, _ATTACH_FILTER),
+) -> None:
     memory = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *step) for step in steps))
     program = struct.pack("HP", len(steps), ctypes.addressof(memory))
-    packets.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, program)
+    packets.setsockopt(*option, program)
 
 
 def check_veth_support(prefix: str) -> None:

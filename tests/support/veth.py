@@ -67,7 +67,7 @@ class Containers:
         self._keeper = subprocess.Popen([*unshare, *keeper], pass_fds=[theirs.fileno()])
         theirs.close()
         self._enter = ["nsenter", "-t", str(self._keeper.pid), "-U", "--preserve-credentials"]
-        _, fds, _, _ = socket.recv_fds(self._line, ANSWER_BYTES_MAX, 5)
+        _, fds, _, _ = socket.recv_fds(self._line, ANSWER_BYTES_MAX, 7)
         self.sockets = [socket.socket(fileno=fd) for fd in fds]
         """They hear the outer ends of all containers."""
 

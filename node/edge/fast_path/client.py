@@ -363,6 +363,7 @@ class FastPathClient:
             if (outer := read_interface_counters(self._fast_path.totals, index)) is None:
                 continue
             out = _advance_counter(end.interface.sent, outer.received, outer.received_bytes)
+            self._wires.note_fast_path_traffic(end, out[1])
             got = _advance_counter(end.interface.received, outer.sent, outer.sent_bytes)
             self._counters.count_fast_path_frames(*out, got[0])
 

@@ -10,6 +10,7 @@ from ...datapath.counters import Counters
 from ...errors import TimedOut, Unavailable
 from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
+from ...keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from ...keeper.requests import NetworkRequestHandlers
 from ...model.status import FastPathStatus
 from ..fast_path.client import FastPathClient, FastPathConnection
@@ -24,11 +25,13 @@ async def start_keeper(
     counters: Counters,
     host: HostParts | None,
     no_fast_path: Callable[[str], None],
+    *,
+    saves_memory: bool,
 ) -> KeeperClient:
     """Start a keeper, and connect its containers to the switchboard and, if possible, to the fast path.
 
     The fast path is not used if ``host`` is None. If it is unusable, now or later, ``no_fast_path`` is
-    called with the reason. Raises Unavailable.
+    called with the reason. ``saves_memory`` is passed to VethFrameRelay. Raises Unavailable.
     """
     status = FastPathStatus("off")
     if host is not None and (directory.parent / SOCKET).exists():
@@ -42,7 +45,7 @@ async def start_keeper(
             with contextlib.ExitStack() as unless_used:
                 unless_used.callback(fast_path.close)
                 if keeper := await KeeperClient.start_in_fast_path_namespaces(directory, fast_path):
-                    wires = await _connect_switchboard(keeper, clock, counters)
+                    wires = await _connect_switchboard(keeper, clock, counters, saves_memory)
                     lost = partial(_on_fast_path_lost, keeper, fast_path, no_fast_path)
                     keeper.direct = FastPathClient(
                         fast_path, host.fast_path, wires, counters, lost, host.meter
@@ -53,7 +56,7 @@ async def start_keeper(
         no_fast_path(status.reason)
     keeper = await KeeperClient.start(directory)
     keeper.without_fast_path = status
-    await _connect_switchboard(keeper, clock, counters)
+    await _connect_switchboard(keeper, clock, counters, saves_memory)
     return keeper
 
 
@@ -74,14 +77,21 @@ def read_fast_path_status(directory: Path, keeper: KeeperClient | None) -> FastP
     return FastPathStatus("limited", keeper.direct.limit) if keeper.direct.limit else FastPathStatus("on")
 
 
-async def _connect_switchboard(keeper: KeeperClient, clock: Clock, counters: Counters) -> VethFrameRelay:
+async def _connect_switchboard(
+    keeper: KeeperClient, clock: Clock, counters: Counters, saves_memory: bool
+) -> VethFrameRelay:
     """Connect the keeper's packet sockets to the switchboard. Raises Unavailable."""
+    if is_guest_kernel():  # computing takes no time there, so every burst is sudden
+        saves_memory = False
     try:
         _, opened = await keeper.call_with_descriptors(
             NetworkRequestHandlers.open_packet_sockets, (), ANSWER_S
         )
         keeper.wires = VethFrameRelay(
-            [socket.socket(fileno=fd) for fd in opened], clock.now, counters.record_drop
+            [socket.socket(fileno=fd) for fd in opened],
+            clock.now,
+            counters.record_drop,
+            saves_memory=saves_memory,
         )
     except (KeeperError, OSError) as error:
         keeper.close()

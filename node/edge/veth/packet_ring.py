@@ -9,8 +9,8 @@ A slot begins with a struct tpacket2_hdr, whose first word (tp_status) says who 
 fills receive slots from any processor, so ARM needs barriers around that word. Send slots need none: the
 kernel reads and copies them only within this thread's system call.
 
-Long frames come through a second socket, whose ring has few but large slots. They cannot wait in a socket's
-own queue: net.core.rmem_max may limit that to six super-frames.
+Long frames come through a second socket, whose ring has few but large slots. A socket's own queue is not
+enough for a busy node: net.core.rmem_max may limit that to six super-frames.
 """
 
 import mmap
@@ -56,6 +56,12 @@ Arrival = tuple[int, bytes, bytes, float]
 """Interface index, virtio header, frame, and its timestamp in seconds since 1970."""
 
 
+def take_drop_count(packets: socket.socket) -> int:
+    """Return how many frames a packet socket has dropped since the last call."""
+    dropped: int = struct.unpack("=II", packets.getsockopt(_SOL_PACKET, _STATISTICS, 8))[1]
+    return dropped
+
+
 class _ReceiveRing:
     """The memory-mapped receive ring of one packet socket. ``slots`` lists the offset of each frame slot."""
 
@@ -85,7 +91,7 @@ class _ReceiveRing:
         self.status[begin >> 2] = _FREE
         self.begin = next(self._slots)
         if status & _HAS_LOST:
-            self._lost(struct.unpack("=II", self._socket.getsockopt(_SOL_PACKET, _STATISTICS, 8))[1])
+            self._lost(take_drop_count(self._socket))
         if captured == size:
             return arrival
         self._lost(1)

@@ -4,32 +4,37 @@ Each interface of a container is one end of a veth pair, whose outer end is in t
 There, packet sockets for IPv4, ARP and IPv6 receive from all outer ends. Each frame is passed on to the
 switchboard port of its interface.
 
-Most frames pass through memory-mapped rings (packet_ring.py).
-The rings of IPv6 cost time and 13 MB, so they are mapped only when the first interface needs them.
+A few frames pass through the queues of those sockets (frame_queue.py). When they become many, the relay makes
+memory-mapped rings (packet_ring.py), and keeps them.
 TCP super-frames stay whole in both directions.
 """
 
 import asyncio
 import socket
+import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 
 from ...datapath.attempts import is_probe
 from ...datapath.drops import DropReason
+from ...keeper.interfaces import ARP
 from ...stack.interface import Interface, Transmit
 from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import SuperFrame, segment_count
 from ..sockets.send_batching import CLOSE_S
+from .frame_queue import FrameQueue, GrowingQueue
 from .frame_time import CURRENT_FRAME
-from .packet_ring import SENT_BYTES_MAX, PacketRing
-from .virtio import NOTHING_LEFT, VIRTIO_HEADER_BYTES, complete_frame_offloads, prepend_virtio_header
+from .packet_ring import SENT_BYTES_MAX, Arrival, PacketRing
+from .virtio import NOTHING_LEFT, complete_frame_offloads, prepend_virtio_header
 
 READ_MAX = 128
 """Frames read in a row, before timers and other sockets get their turn."""
-FRAME_BYTES_MAX = 1 << 17
-HEAP_BLOCK_BYTES = 8 << 20
+_ARP = ARP.to_bytes(2)
+BULK_BYTES = 4 << 20
+"""A container that has just sent this much on the fast path can fill a queue at once when it leaves it."""
 
 
 @dataclass(slots=True, eq=False)
@@ -50,13 +55,12 @@ class VethEnd:
     transmit: Transmit
 
 
-def _raise_malloc_trim_threshold() -> None:
-    """Make glibc keep freed memory, so that each super-frame does not cause new page faults.
+def _is_contact(frame: bytes) -> bool:
+    """Return whether a frame may open the fast path to its destination.
 
-    Allocating and freeing one large block is enough: glibc then raises its trim threshold to twice that size
-    (mallopt(3)).
+    If ARP or Shoal's own ping did that, the node would miss the first real contact.
     """
-    bytes(HEAP_BLOCK_BYTES)
+    return frame[12:14] != _ARP and not is_probe(frame)
 
 
 class VethFrameRelay:
@@ -66,16 +70,31 @@ class VethFrameRelay:
     """
 
     def __init__(
-        self, sockets: Sequence[socket.socket], now: Callable[[], float], drop: Callable[[DropReason], None]
+        self,
+        sockets: Sequence[socket.socket],
+        now: Callable[[], float],
+        drop: Callable[[DropReason], None],
+        *,
+        saves_memory: bool = False,
     ) -> None:
-        """Start to read containers' frames from the keeper's packet sockets, in the running event loop."""
-        ipv4, arp, long, *self._ipv6 = self._sockets = sockets
-        self._ring = PacketRing(ipv4, long, self._count_overruns)
-        self._rings = [self._ring]
-        """The IPv4 rings, through which all frames are sent, and the IPv6 rings once an interface needs them.
+        """Start to read containers' frames from the keeper's packet sockets, in the running event loop.
+
+        Where the kernel grants only short queues, a sudden burst overruns them before the rings are ready.
+        There the rings are made beforehand, unless the relay ``saves_memory``. Raises OSError.
         """
-        _raise_malloc_trim_threshold()
-        self._arp = arp
+        self._sockets = sockets
+        self.numbers: dict[str, int] = {}
+        self._arp = FrameQueue(sockets[0], self.numbers, self._count_overruns)
+        self._ipv4 = GrowingQueue([*sockets[1:4]], self.numbers, self._count_overruns)
+        self._ipv6 = GrowingQueue([*sockets[4:7]], self.numbers, self._count_overruns)
+        self._makes_rings_early = not (saves_memory or self._ipv4.holds_as_much_as_rings)
+        self._rings: list[PacketRing] = []
+        self._send_ring: PacketRing | None = None
+        """The rings of IPv4, through which frames of all protocols are sent."""
+        self._replaced: list[GrowingQueue] = []
+        """The queues that may have frames from before their rings."""
+        self._growing: set[GrowingQueue] = set()
+        """The queues whose rings a thread is making."""
         self._now = now
         self._drop = drop
         self.ends: dict[int, VethEnd] = {}
@@ -84,24 +103,59 @@ class VethFrameRelay:
         """The set of (interface index, destination MAC address) seen in sent frames."""
         self.noticed: Callable[[], None] | None = None
         """Called when ends or destinations change. While it is None, destinations are not recorded."""
-        self.numbers: dict[str, int] = {}
         self._waiting_for = ""
         """The interface whose frames are queued in the send ring."""
         self._last_s = 0.0
         self._is_closed = self._is_reading = False
         self._loop = asyncio.get_running_loop()
-        self._loop.add_reader(ipv4.fileno(), self._read_ring)
-        self._loop.add_reader(long.fileno(), self._read_ring)
-        for packets in (arp, *self._ipv6):
-            self._loop.add_reader(packets.fileno(), self._read_socket, packets)
+        for queue in (self._arp, self._ipv4, self._ipv6):
+            self._loop.add_reader(queue.socket.fileno(), self._read_queue, queue)
+        self._make_rings_if_early(self._ipv4)
+
+    def _make_rings_if_early(self, queue: GrowingQueue) -> None:
+        if self._makes_rings_early and not queue.wants_rings and not self._is_closed:
+            queue.wants_rings = True
+            self._use_rings(queue, queue.make_rings())
+
+    def note_fast_path_traffic(self, end: VethEnd, sent_bytes: int) -> None:
+        """Get ready for a container's traffic, if it has just sent many bytes past the switchboard."""
+        if sent_bytes >= BULK_BYTES:
+            self._start_making_rings(self._ipv4)
+            if end.interface.link_local is not None:
+                self._start_making_rings(self._ipv6)
+
+    def _start_making_rings(self, queue: GrowingQueue) -> None:
+        """Make the rings of a queue in a thread, while the queue carries on."""
+        if not queue.wants_rings and not self._is_closed:
+            queue.wants_rings = True
+            self._growing.add(queue)
+            making = self._loop.run_in_executor(None, queue.make_rings)
+            making.add_done_callback(partial(self._on_rings_made, queue))
+
+    def _on_rings_made(self, queue: GrowingQueue, making: asyncio.Future[PacketRing]) -> None:
+        self._growing.remove(queue)
+        with suppress(OSError):  # the kernel lacks the memory: the queue stays, and its overruns are counted
+            ring = making.result()
+            if self._is_closed:
+                ring.close()
+            else:
+                self._use_rings(queue, ring)
+        if self._is_closed:
+            self._close_sockets_unless_in_use()
+
+    def _use_rings(self, queue: GrowingQueue, ring: PacketRing) -> None:
+        queue.hand_over()
+        self._replaced.append(queue)
+        self._rings.append(ring)
+        if queue is self._ipv4:
+            self._send_ring = ring
+        for packets in (queue.short, queue.long):
+            self._loop.add_reader(packets.fileno(), self._read_ring)
 
     def start_relaying(self, end: VethEnd) -> VethPortLink:
         """Start to carry frames between a container's veth interface and its switchboard port."""
-        if end.interface.link_local is not None and len(self._rings) == 1 and not self._is_closed:
-            short, long = self._ipv6
-            self._rings.append(PacketRing(short, long, self._count_overruns))
-            for packets in self._ipv6:
-                self._loop.add_reader(packets.fileno(), self._read_ring)
+        if end.interface.link_local is not None:
+            self._make_rings_if_early(self._ipv6)
         self.ends[end.number] = end
         self.numbers[end.name] = end.number
         if self.noticed is not None:
@@ -121,16 +175,18 @@ class VethFrameRelay:
 
         During a burst, frames are queued and sent together by the event loop's next iteration.
         """
+        ring = self._send_ring
+        if ring is None:
+            self._send_without_ring(name, frame, now)
+            return
         is_large = len(frame) > SENT_BYTES_MAX or type(frame) is SuperFrame
-        if name == self._waiting_for and not is_large and self._ring.write(frame):
+        if name == self._waiting_for and not is_large and ring.write(frame):
             return
         is_busy = bool(self._waiting_for)
         self._send_queued_frames()
-        if self._is_closed:
-            self._count_refused_frames(segment_count(frame))
-        elif is_large:
-            self._send_large_frame(name, frame)
-        elif not self._ring.write(frame):
+        if is_large:
+            self._send_through_socket(name, frame)
+        elif not ring.write(frame):
             self._drop(DropReason.INTERFACE_REFUSED)
         else:
             is_alone = not is_busy and now - self._last_s > CLOSE_S
@@ -142,9 +198,18 @@ class VethFrameRelay:
             else:
                 self._loop.call_soon(self._send_queued_frames)
 
-    def _send_large_frame(self, name: str, frame: bytes) -> None:
+    def _send_without_ring(self, name: str, frame: bytes, now: float) -> None:
+        if self._is_closed:
+            self._count_refused_frames(segment_count(frame))
+            return
+        self._send_through_socket(name, frame)
+        # On a large network, ARP's broadcasts alone would make every node busy.
+        if frame[12:14] != _ARP and self._ipv4.is_busy_with(frame, now):
+            self._start_making_rings(self._ipv4)
+
+    def _send_through_socket(self, name: str, frame: bytes) -> None:
         try:
-            self._arp.sendmsg(prepend_virtio_header(frame), (), 0, (name, 0))
+            self._arp.socket.sendmsg(prepend_virtio_header(frame), (), 0, (name, 0))
         except OSError:
             self._count_refused_frames(segment_count(frame))
 
@@ -153,8 +218,8 @@ class VethFrameRelay:
             self._drop(DropReason.INTERFACE_REFUSED)
 
     def _send_queued_frames(self) -> None:
-        if self._waiting_for:
-            self._count_refused_frames(self._ring.send_queued_frames(self._waiting_for))
+        if self._waiting_for and self._send_ring is not None:
+            self._count_refused_frames(self._send_ring.send_queued_frames(self._waiting_for))
             self._waiting_for = ""
 
     def _read_ring(self) -> None:
@@ -166,15 +231,39 @@ class VethFrameRelay:
             return
         self._is_reading = True
         try:
+            if self._replaced:
+                self._drain_replaced_queues()
             for ring in self._rings:
-                self._read_frames(ring)
+                self._pass_on(ring.read(READ_MAX))
         finally:
             CURRENT_FRAME.timestamp = 0.0
             self._is_reading = False
 
-    def _read_frames(self, ring: PacketRing) -> None:
+    def _drain_replaced_queues(self) -> None:
+        """Pass on the frames that are older than the rings, which keeps the order."""
+        for queue in self._replaced:
+            self._pass_on(queue.read(sys.maxsize))
+        self._replaced.clear()
+
+    def _read_queue(self, queue: FrameQueue) -> None:
+        """Pass a batch of frames from a socket's queue to the switchboard."""
+        self._is_reading = True
+        try:
+            self._pass_on(self._count_towards_rings(queue))
+        finally:
+            CURRENT_FRAME.timestamp = 0.0
+            self._is_reading = False
+
+    def _count_towards_rings(self, queue: FrameQueue) -> Iterable[Arrival]:
+        now = self._now()
+        for arrival in queue.read(READ_MAX):
+            if isinstance(queue, GrowingQueue) and queue.is_busy_with(arrival[2], now):
+                self._start_making_rings(queue)
+            yield arrival
+
+    def _pass_on(self, arrivals: Iterable[Arrival]) -> None:
         now, unix_now, ends, known = self._now(), time.time(), self.ends, self.destinations
-        for number, virtio_header, frame, timestamp in ring.read(READ_MAX):
+        for number, virtio_header, frame, timestamp in arrivals:
             CURRENT_FRAME.timestamp = timestamp
             if timestamp > unix_now:  # it may answer a frame of this batch, and must not be dated before it
                 now, unix_now = self._now(), time.time()
@@ -184,24 +273,13 @@ class VethFrameRelay:
             sent = end.interface.sent
             sent.packets += 1
             sent.bytes += len(frame)
-            # If Shoal's own ping opened the fast path, the node would miss the first real contact.
-            if self.noticed is not None and (number, frame[:6]) not in known and not is_probe(frame):
+            if self.noticed is not None and (number, frame[:6]) not in known and _is_contact(frame):
                 known[number, frame[:6]] = None
                 self.noticed()
             if virtio_header == NOTHING_LEFT:
                 end.transmit(frame, now)
             else:
                 self._complete_offloads_and_transmit(end, virtio_header, frame, now)
-
-    def _read_socket(self, packets: socket.socket) -> None:
-        """Read one frame from a packet socket without a memory-mapped ring; pass it to the switchboard."""
-        with suppress(BlockingIOError):
-            data, source = packets.recvfrom(FRAME_BYTES_MAX)
-            if end := self.ends.get(self.numbers.get(source[0], 0)):
-                end.interface.sent.count_packet(len(data) - VIRTIO_HEADER_BYTES)
-                self._complete_offloads_and_transmit(
-                    end, data[:VIRTIO_HEADER_BYTES], data[VIRTIO_HEADER_BYTES:], self._now()
-                )
 
     def _complete_offloads_and_transmit(
         self, end: VethEnd, virtio_header: bytes, frame: bytes, now: float
@@ -222,13 +300,17 @@ class VethFrameRelay:
     def close(self) -> None:
         """Close the sockets. Closing a packet socket is slow, so it is done in a thread."""
         self._is_closed = True
-        self._waiting_for = ""
+        self._waiting_for, self._send_ring = "", None
         for packets in self._sockets:
             self._loop.remove_reader(packets.fileno())
         for ring in self._rings:
             ring.close()
-        for packets in self._sockets:
-            self._loop.run_in_executor(None, packets.close)
+        self._close_sockets_unless_in_use()
+
+    def _close_sockets_unless_in_use(self) -> None:
+        if not self._growing:
+            for packets in self._sockets:
+                self._loop.run_in_executor(None, packets.close)
 
 
 class VethPortLink:

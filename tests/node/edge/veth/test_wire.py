@@ -65,7 +65,7 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as raw:
 class Pair:
     """Two containers whose frames go to each other, and are remembered."""
 
-    def __init__(self, containers: Containers, mtu: int) -> None:
+    def __init__(self, containers: Containers, mtu: int, *, saves_memory: bool = False) -> None:
         self.frames: list[bytes] = []
         self.whole: list[bytes] = []
         self.times: list[float] = []
@@ -77,7 +77,9 @@ class Pair:
         for each in containers.sockets:  # the most that Linux's default rmem_max and wmem_max grant
             for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
                 each.setsockopt(socket.SOL_SOCKET, option, 212_992)
-        self.wires = VethFrameRelay(containers.sockets, time.monotonic, self._count)
+        self.wires = VethFrameRelay(
+            containers.sockets, time.monotonic, self._count, saves_memory=saves_memory
+        )
         self.to_one, self.to_two = (
             self.wires.start_relaying(outer_end(side.end, side.number, partial(self._carry, other)))
             for side, other in ((self.one, 1), (self.two, 0))
