@@ -14,6 +14,7 @@ The kernel replaces that program atomically, so the change neither loses nor rep
 import errno
 import socket
 import struct
+import threading
 from collections.abc import Callable, Iterator
 
 from ...keeper.interfaces import QUEUE_BYTES, steer_to_rings
@@ -68,6 +69,7 @@ class GrowingQueue(FrameQueue):
         queue, self.short, self.long = group
         super().__init__(queue, numbers, lost)
         self.wants_rings = False
+        self._ring_sockets_lock = threading.Lock()
         self._second_ends_at = 0.0
         self._bytes_in_second = 0
 
@@ -80,7 +82,14 @@ class GrowingQueue(FrameQueue):
 
     def make_rings(self) -> PacketRing:
         """Give the other two sockets their rings, which get no frame yet. Takes 40 ms. Raises OSError."""
-        return PacketRing(self.short, self.long, self._lost)
+        with self._ring_sockets_lock:
+            return PacketRing(self.short, self.long, self._lost)
+
+    def close_ring_sockets(self) -> None:
+        """Close the other two sockets, once no thread is making their rings."""
+        with self._ring_sockets_lock:
+            self.short.close()
+            self.long.close()
 
     def hand_over(self) -> None:
         """Send all further frames to the rings. Those that the queue still has are older. Raises OSError."""

@@ -93,8 +93,6 @@ class VethFrameRelay:
         """The rings of IPv4, through which frames of all protocols are sent."""
         self._replaced: list[GrowingQueue] = []
         """The queues that may have frames from before their rings."""
-        self._growing: set[GrowingQueue] = set()
-        """The queues whose rings a thread is making."""
         self._now = now
         self._drop = drop
         self.ends: dict[int, VethEnd] = {}
@@ -128,20 +126,16 @@ class VethFrameRelay:
         """Make the rings of a queue in a thread, while the queue carries on."""
         if not queue.wants_rings and not self._is_closed:
             queue.wants_rings = True
-            self._growing.add(queue)
             making = self._loop.run_in_executor(None, queue.make_rings)
             making.add_done_callback(partial(self._on_rings_made, queue))
 
     def _on_rings_made(self, queue: GrowingQueue, making: asyncio.Future[PacketRing]) -> None:
-        self._growing.remove(queue)
         with suppress(OSError):  # the kernel lacks the memory: the queue stays, and its overruns are counted
             ring = making.result()
             if self._is_closed:
                 ring.close()
             else:
                 self._use_rings(queue, ring)
-        if self._is_closed:
-            self._close_sockets_unless_in_use()
 
     def _use_rings(self, queue: GrowingQueue, ring: PacketRing) -> None:
         queue.hand_over()
@@ -305,12 +299,10 @@ class VethFrameRelay:
             self._loop.remove_reader(packets.fileno())
         for ring in self._rings:
             ring.close()
-        self._close_sockets_unless_in_use()
-
-    def _close_sockets_unless_in_use(self) -> None:
-        if not self._growing:
-            for packets in self._sockets:
-                self._loop.run_in_executor(None, packets.close)
+        for queue in (self._arp, self._ipv4, self._ipv6):
+            self._loop.run_in_executor(None, queue.socket.close)
+        for queue in (self._ipv4, self._ipv6):
+            self._loop.run_in_executor(None, queue.close_ring_sockets)
 
 
 class VethPortLink:

@@ -15,6 +15,8 @@ from tests.tools.bench.versions import CHECKOUT
 
 HOSTS, CONTAINERS_PER_HOST = 200, 5
 LIMITS = {"up_s_limit": 180, "gib_limit": 6, "idle_cores_limit": 0.5}
+FEW_HOSTS = 10
+HOST_LIMITS = {"mib_limit": 24, "cpu_s_limit": 0.4 + CONTAINERS_PER_HOST * 0.06}
 POLL_S, SETTLE_S, IDLE_S, WAIT_S = 2, 5, 15, 900
 FETCH = 'for address in "$@"; do timeout {} wget -qO- "http://$address/hostname" || echo none; done'
 """Prints the host name of the container at each address, which is the start of its id."""
@@ -130,6 +132,21 @@ def many_hosts(hosts: int = HOSTS) -> Figures:
         return LIMITS | figures | _partition_and_heal(swarm, hosts, _list_tasks(swarm))
 
 
+def _cost_of(hosts: int) -> tuple[float, float]:
+    """Return the CPU seconds that a cluster with its containers takes to start, and its MiB."""
+    with _cluster() as swarm:
+        cpu_s = cpu.spent_s(lambda: _start(swarm, hosts))
+        return cpu_s, sum(map(memory.pss_kib, cpu.tree(os.getpid()))) / 1024
+
+
+def one_more_host() -> Figures:
+    """Compare two clusters, so that what all hosts share cancels out."""
+    require("docker")
+    cpu.adopt_orphans()
+    (few_s, few_mib), (more_s, more_mib) = _cost_of(FEW_HOSTS), _cost_of(2 * FEW_HOSTS)
+    return HOST_LIMITS | {"cpu_s": (more_s - few_s) / FEW_HOSTS, "mib": (more_mib - few_mib) / FEW_HOSTS}
+
+
 def _within_limit(what: str, unit: str, figure: str) -> Row:
     return Row(
         f"200 hosts with 1,000 containers: {what}", unit, f"live.{figure}", f"live.{figure}_limit", most=1
@@ -143,6 +160,21 @@ SECTION = Section(
     "Before and after it, a container of each half fetches a page from every container of the other.\n"
     "During it, only its own half answers. The figures are compared with our limits.",
     (
+        Benchmark(
+            "host-cost",
+            lambda: nullcontext({"live": one_more_host}),
+            (
+                Row("a further host with 5 containers: memory", "MiB", "live.mib", "live.mib_limit", most=1),
+                Row(
+                    "a further host with 5 containers: start",
+                    "CPU s",
+                    "live.cpu_s",
+                    "live.cpu_s_limit",
+                    most=1,
+                ),
+            ),
+            is_default=False,
+        ),
         Benchmark(
             "many-hosts",
             lambda: nullcontext({"live": many_hosts}),

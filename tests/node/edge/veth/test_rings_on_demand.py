@@ -57,6 +57,7 @@ def numbers(pair: Pair) -> list[int]:
 
 @pytest.mark.usefixtures("iputils_ping")
 async def test_pings_and_any_amount_of_arp_need_no_ring(containers: Containers, pair: Pair) -> None:
+    pair.wires.noticed = lambda: None
     assert "1 received" in await output(pair.one, "ping", "-c", "1", TWO)
     await output(pair.one, sys.executable, "-c", NUMBERED, ARP, "400", "0.001")
     await until(lambda: len(pair.whole) + pair.drops.total() >= 404)
@@ -112,4 +113,4 @@ async def test_a_node_can_stop_while_its_rings_are_made(containers: Containers) 
     names = [f"socket:[{os.fstat(each.fileno()).st_ino}]" for each in containers.sockets]
     wires.close()
     await until(lambda: all(each.fileno() < 0 for each in containers.sockets))
-    assert not any(name in own_mappings() for name in names)
+    await until(lambda: not any(name in own_mappings() for name in names))
