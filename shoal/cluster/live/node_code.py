@@ -10,4 +10,5 @@ import _strptime
 import concurrent.futures.thread
 
 import shoal.cluster.wrong_host
+import shoal.node.edge.http.join_server
 import shoal.node.edge.process
