@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 
 from .store import KeyChangeEvent, WatchEventBatch
 
-BURST_REVISIONS = 64
+BURST_REVISIONS = 32
 """So many revisions in a row arrive without delay."""
-REVISIONS_PER_REST = 8
+REVISIONS_PER_REST = 4
 """After them, a watch rests if more than so many revisions come in the time of one rest."""
 
 

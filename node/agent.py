@@ -562,7 +562,7 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     )
     fast_path_policy.offload_link = agent.site.offload_link
     agent.site.on_links_changed = fast_path_policy.notify_listeners
-    agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
+    agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners_soon
     for cache in agent.caches.values():
         cache.listeners.append(lambda _: fast_path_policy.on_records_changed())
     changes = agent.ineffective_changes

@@ -36,6 +36,7 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
                 active.dropped_peers.add(name)
             changed.set()
 
+    peers.is_cut_off = lambda name: any(faults_that_cut_off(table, name, clock.now()))
     peers.listeners.append(on_reachability_changed)
     table.listeners.append(changed.set)
     ends_at = math.inf

@@ -80,6 +80,7 @@ class FastPathPolicy:
         """Returns the effects of the link between sites that leads to a node (node/sites/links.py)."""
         self._offloader = FaultOffloader(self._faults, self._board.counters)
         self._end: Timer | None = None
+        self._soon: Timer | None = None
         self.allows_tunnels = True
         """Whether traffic to and from other nodes may use the fast path at all."""
         self._faults.listeners.append(self._on_faults_changed)
@@ -106,6 +107,16 @@ class FastPathPolicy:
         """Tell the listeners that the allowlist may have changed."""
         for listener in self.listeners:
             listener()
+
+    def notify_listeners_soon(self) -> None:
+        """Tell the listeners once of all changes in this round of the event loop, such as dropped nodes."""
+
+        def notify() -> None:
+            self._soon = None
+            self.notify_listeners()
+
+        if self._soon is None:
+            self._soon = self._clock.call_at(self._clock.now(), notify)
 
     def set_frames_may_escape_faults(self, is_bypassed: bool) -> None:
         """Record whether the fast path is out of date, so that frames on it may escape the newest faults."""

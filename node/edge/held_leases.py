@@ -31,7 +31,7 @@ from ..tasks import TaskScope, report_unexpected_exception
 
 FOLDER = "leases"
 """A folder in the node's directory, with a LeaseRevocationInfo file named PID-LEASE for each lease."""
-RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.01
+RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.015
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
 

@@ -29,6 +29,7 @@ from ..model.ids import random_swarm_object_id
 from ..model.join_token import JoinTokens
 from ..model.member import NodeRecord, Role
 from ..model.network import EndpointRecord
+from ..model.service import TaskRecord, TaskStatusRecord
 from ..model.swarm import LocalSwarmMembershipRecord, SwarmRecord, SwarmSpec
 from ..model.times import format_rfc3339
 from ..stack.sandbox import Sandbox
@@ -314,8 +315,9 @@ class SwarmLifecycle:
         changed. Only a digest of the key is saved.
         """
         membership = self.participation.membership
-        only_endpoints = all(isinstance(change.after or change.before, EndpointRecord) for change in changes)
-        if not self.participation.cache.is_present or only_endpoints:
+        of_tasks = EndpointRecord | TaskRecord | TaskStatusRecord
+        only_tasks = all(isinstance(change.after or change.before, of_tasks) for change in changes)
+        if not self.participation.cache.is_present or only_tasks:
             return
         lock = unlock_key_digest(self.swarm.settings.swarm_record.unlock_key) if membership.is_manager else ""
         if lock != self._lock:

@@ -20,6 +20,7 @@ import socket
 import traceback
 from pathlib import Path
 
+from shoal.system.linux import syscalls
 from shoal.system.machine import descriptor_limit, shared_heap
 
 from . import messages
@@ -50,6 +51,7 @@ def serve() -> None:
     with contextlib.suppress(OSError):  # each keeper then finds out what is missing
         copy_to_sealed_memfd("crun")
         NftCommandRunner()
+    syscalls.join_session_keyring()  # one for all keepers: a user may have only 200 keys (keyrings(7))
     for count in itertools.count(1):
         connection, _ = listening.accept()
         shared_heap.prepare_for_fork(count)
@@ -78,7 +80,7 @@ def _become_keeper(connection: socket.socket) -> None:
     if namespaces:
         place["user"], place["network"] = namespaces
     _set_command_line(TITLE, directory)
-    main(directory, json.dumps(place))
+    main(directory, json.dumps(place), needs_keyring=False)
 
 
 def _set_command_line(*arguments: str) -> None:

@@ -104,7 +104,7 @@ class Keeper:
         return True
 
 
-def main(directory: str, place: str) -> None:
+def main(directory: str, place: str, *, needs_keyring: bool = True) -> None:
     """Run the keeper of the node in ``directory``: enter namespaces, and serve requests from stdin, a socket.
 
     ``place`` says which namespaces to use. If it is empty, crun has created them already. A JSON object with
@@ -124,7 +124,8 @@ def main(directory: str, place: str) -> None:
         else:
             namespaces.create_keeper_namespaces(found)
         namespaces.mount_private_file_systems()
-        syscalls.join_session_keyring()
+        if needs_keyring:
+            syscalls.join_session_keyring()
         files.check_overlayfs(f"{directory}/keeper")
         keeper = Keeper(connection, node, directory)
     except OSError as error:

@@ -10,7 +10,7 @@ from typing import Any
 
 from shoal.system.linux import syscalls
 
-from . import archives, clocks, control_groups, files, loopback, socket_owners
+from . import archives, clocks, control_groups, files, loopback, neighbors, socket_owners
 from .archives import Change, ContainerRootfsSpec
 from .crun_state import copy_state_for_terminal
 from .files import PLACE
@@ -72,6 +72,13 @@ class NetworkRequestHandlers:
     def set_sysctl(self, reply: ReplySender[None], name: str, path: str, value: str) -> None:
         """Write ``value`` to the sysctl file ``path`` inside the network namespace ``name``."""
         self._networks.set_sysctl(name, path, value)
+        reply.send(None)
+
+    def exempt_neighbors(self, reply: ReplySender[None], names: list[str]) -> None:
+        """Take the ARP entries of these network namespaces out of the machine's limit."""
+        for name in filter(self._networks.exists, names):
+            with self._networks.enter_namespace(self._networks.by_name[name]):
+                neighbors.exempt_neighbors()
         reply.send(None)
 
     def mirror(self, reply: ReplySender[None], name: str, devices: list[NetworkDeviceSpec]) -> None:

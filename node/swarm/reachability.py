@@ -39,6 +39,10 @@ RETRIES = 3
 CALLS_AT_ONCE = 16
 """The most checks in flight, because each may need a TLS handshake."""
 FULL_SPEED_MEMBERS_MAX = 50
+DIRECT_PAIRS_MAX = 1250
+"""If a cut has separated more pairs of nodes, they do not all call each other when it ends."""
+FRESH_S = 2.0
+"""How long a relay in a larger swarm reuses the result of a check."""
 
 
 def slowdown(members: int) -> int:
@@ -77,8 +81,16 @@ class PeerReachability:
         """For each member that was reached indirectly, the member through which that worked."""
         self._has_suspects = asyncio.Event()
         self._is_healing = False
+        self.is_cut_off: Callable[[str], bool] = lambda name: False
+        """Says whether a call to a member would fail before it leaves this node."""
+        self._relaying = asyncio.Lock()
+        self._relayed_at: dict[str, float] = {}
         self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
         cache.listeners.append(self._forget_departed_members)
+
+    @property
+    def _is_large(self) -> bool:
+        return len(self._cache.view.members) > FULL_SPEED_MEMBERS_MAX
 
     def usable_member(self, name: str) -> Member | None:
         """Return the named member, or None if it is dead or unreachable."""
@@ -131,6 +143,8 @@ class PeerReachability:
 
     async def _check_once(self, rng: random.Random, *, is_full: bool) -> None:
         """Check the suspects. A full round also retries unreachable members, and asks random relays."""
+        if self._is_healing and self._has_many_unreachable():
+            await self._ask_witness()
         is_full = is_full or self._is_healing
         retries = (
             sample(rng, self.unreachable, SUSPECTS_MAX if self._is_healing else RETRIES) if is_full else []
@@ -144,7 +158,9 @@ class PeerReachability:
         ]
         proven = {self._last_relay.get(name) for name in missing}
         is_last_chance = any(self._misses.get(name) == MISSES_MAX - 1 for name in missing)
-        drawn = sample(rng, trusted, RELAYS) if is_full or is_last_chance else []
+        drawn = sample(rng, trusted, RELAYS) if is_full else []
+        if is_last_chance and not is_full:  # always the same ones, so a repeat needs no new connections
+            drawn = sample(random.Random(self._node), trusted, RELAYS)
         relays = list(dict.fromkeys([*(name for name in trusted if name in proven), *drawn]))
         answers = await asyncio.gather(*(self._ask(relay, missing) for relay in relays))
         for relay, answer in zip(relays, answers, strict=True):
@@ -154,28 +170,77 @@ class PeerReachability:
                         self._last_relay[name] = relay
                         self.record_answer(name)
         if NoAnswer.MISS in answers:  # many may be cut off, and random probes would find them only slowly
-            for name in trusted:
+            may_be_overload = self._is_large and not self._cache.connected
+            for name in sample(rng, trusted, CALLS_AT_ONCE) if may_be_overload else trusted:
                 self.suspect(name)
         if NoAnswer.MAYBE_SLOW not in answers:
             for name in missing:
                 self._record_miss(name)
 
     async def check_unreachable(self) -> None:
-        """Check the unreachable members now, without waiting for the next round."""
-        await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
+        """Check the unreachable members now, without waiting for the next round.
+
+        A large swarm probes rarely, so this also suspects the members that are cut off now.
+        """
+        if self._is_large:
+            for name in filter(self.is_cut_off, self._cache.view.members):
+                self.suspect(name)
+        if not (self._has_many_unreachable() and await self._ask_witness()):
+            await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
+
+    def _has_many_unreachable(self) -> bool:
+        own_group = len(self._cache.view.members) - len(self.unreachable)
+        return own_group * len(self.unreachable) > DIRECT_PAIRS_MAX
+
+    async def _ask_witness(self) -> bool:
+        """Ask unreachable members in turn whom they reach, until one answers. Return False on a timeout.
+
+        After a cut between two large groups, direct checks would need a connection for each pair of nodes.
+        All nodes of a group ask the same member, which checks its own group once for all of them.
+        """
+        gives_up_at = timeouts.now() + RELAYS * TIMEOUT_S
+        for witness in itertools.filterfalse(self.is_cut_off, sorted(self.unreachable)):
+            if timeouts.now() > gives_up_at:
+                return False
+            names = [name for name in self.unreachable if name != witness][:SUSPECTS_MAX]
+            answer = await self._ask(witness, names)
+            if not isinstance(answer, NoAnswer):
+                for name in names:
+                    if name not in answer:
+                        self.record_answer(name)
+                break
+        return True
 
     async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> list[str]:
         """Check another member's suspects, and return those that this node does not reach either."""
         self.record_answer(sender)
         members = self._cache.view.members
         unchecked = [name for name in suspects if name in members and name not in self._misses]
-        await self._check_directly(unchecked[:SUSPECTS_MAX])
+        if unchecked and self._is_large:
+            await self._check_unless_fresh(unchecked[:SUSPECTS_MAX])
+        else:
+            await self._check_directly(unchecked[:SUSPECTS_MAX])
         return [name for name in suspects if name in self._misses or name not in members]
+
+    async def _check_unless_fresh(self, names: Sequence[str]) -> None:
+        """Check the members that have not just been checked for another node."""
+        async with self._relaying:
+            now = timeouts.now()
+            self._relayed_at = {name: at for name, at in self._relayed_at.items() if now - at < FRESH_S}
+            due = [name for name in names if name not in self._relayed_at and name != self._node]
+            await self._check_directly(due)
+            self._relayed_at |= dict.fromkeys(due, timeouts.now())
 
     async def _check_directly(self, names: Sequence[str]) -> list[str]:
         """Call members at the same time, and return those that have certainly missed the call."""
-        answers = await asyncio.gather(*(self._ask_in_turn(name) for name in names))
-        return [name for name, answer in zip(names, answers, strict=True) if answer is NoAnswer.MISS]
+        # In a large swarm, a task and a timeout for each such call would keep the machine busy.
+        cut = dict.fromkeys(filter(self.is_cut_off, names)) if self._is_large else {}
+        for name in cut:
+            self.suspect(name)
+        called = [name for name in names if name not in cut]
+        answers = await asyncio.gather(*(self._ask_in_turn(name) for name in called))
+        missed = (name for name, answer in zip(called, answers, strict=True) if answer is NoAnswer.MISS)
+        return [*cut, *missed]
 
     async def _ask_in_turn(self, name: str) -> Sequence[str] | NoAnswer:
         if not self._cache.connected:  # timeouts count then, and must not add up

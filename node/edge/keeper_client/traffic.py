@@ -17,6 +17,7 @@ from ..fast_path.client import FastPathClient, FastPathConnection
 from ..fast_path.process import SOCKET, is_listening
 from ..veth.wire import VethFrameRelay
 from .connection import ANSWER_S, KeeperClient, KeeperError
+from .neighbor_relief import NeighborTableRelief
 
 
 async def start_keeper(
@@ -98,6 +99,7 @@ async def _connect_switchboard(
         if isinstance(error, TimedOut):
             raise
         raise Unavailable(f"real containers can have no network here: {error}") from None
+    keeper.wires.on_arp = NeighborTableRelief(keeper).note_arp
     return keeper.wires
 
 

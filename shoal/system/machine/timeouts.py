@@ -78,6 +78,11 @@ class LoadAdjustedClock:
         self.gap_s_max = GAP_S
         self._slowdown, self._sampled_at = 1.0, -math.inf
 
+    @property
+    def step_s(self) -> float:
+        """The time until the next reading. It is longer under overload, to which each reading adds."""
+        return min(STEP_S * max(1.0, self._slowdown), GAP_S)
+
     def now(self) -> float:
         """Return this clock's time in seconds, which discounts overload and pauses of the process."""
         before, counted = self._reading
@@ -205,7 +210,7 @@ async def _enforce_deadline(deadline: Deadline, first_s: float) -> AsyncIterator
         if deadline.is_over():
             limit.reschedule(loop.time())
         else:
-            timer = loop.call_later(STEP_S, again, again)
+            timer = loop.call_later(_clock.step_s, again, again)
 
     async with asyncio.timeout(None) as limit:
         timer = loop.call_later(first_s, check_deadline, check_deadline)

@@ -10,6 +10,7 @@ from shoal.engines.simulator.world import World
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.kinds import BETWEEN_NODES, Flows, Mode, Plane
+from shoal.node.swarm import reachability
 from shoal.node.swarm.reachability import PeerReachability
 from tests.node.forming.test_data_path import close
 from tests.node.services.asking import ask, published
@@ -208,3 +209,33 @@ def test_the_invariants_find_a_host_that_is_not_taken_back(tmp_path, monkeypatch
     assert {"names", "tables"} <= {
         finding.subject for finding in verdict_of_long_partition(tmp_path).findings
     }
+
+
+@pytest.mark.parametrize("still_cut", [(), (ONE,)])
+def test_large_groups_heal_without_a_call_for_each_pair(still_cut: tuple[str, ...], monkeypatch) -> None:
+    monkeypatch.setattr(reachability, "FULL_SPEED_MEMBERS_MAX", 8)
+    monkeypatch.setattr(reachability, "DIRECT_PAIRS_MAX", 20)
+    answer, pairs = PeerReachability.check_for_other_member, set()
+
+    def record_call(self: PeerReachability, sender: str, suspects: list[str]):
+        pairs.add(frozenset((sender, self._node)))
+        return answer(self, sender, suspects)
+
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        names = tuple(world.hosts)
+        close(world, groups=(names[:8], names[8:]))
+        await settle(world, 14)
+        assert [len(known_boxes(world, node)) for node in names] == [8] * 16
+        monkeypatch.setattr(PeerReachability, "check_for_other_member", record_call)
+        for node in names:
+            heal(world, node)
+        if still_cut:
+            close(world, groups=(still_cut, names[8:]))
+        await settle(world, 0.001)
+        assert all(len(known_boxes(world, node)) >= 15 for node in names if node not in still_cut)
+        assert len(pairs) < 8 * 8 * 0.6
+        await settle(world, 10)
+        assert [len(known_boxes(world, node)) for node in names] == [16] * 16
+
+    play(scenario, nodes=16)
