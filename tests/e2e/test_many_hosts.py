@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import threading
 
 import pytest
@@ -11,6 +12,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.live.start_queue import AT_ONCE
 from shoal.cluster.processes import send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
+from shoal.node.edge.keeper_client import neighbor_relief
 from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import TIMEOUT_S, wait_until
 
@@ -59,5 +61,28 @@ def test_tasks_wait_for_a_host_whose_turn_comes_late(lab_home, monkeypatch) -> N
         assert hosts_of_slots() == before
         lifecycle.kill_pause_or_resume_node(NAME, f"node-{HOSTS}", "kill")
         wait_until(lambda: len(set(hosts_of_slots().values())) == HOSTS - 1)
+    finally:
+        lifecycle.delete(NAME)
+
+
+@pytest.mark.skipif(not neighbor_relief.STATISTICS.exists(), reason="this namespace hides the neighbor table")
+def test_containers_leave_a_crowded_neighbor_table_to_the_machine(lab_home) -> None:
+    cluster = lifecycle.start(ClusterOptions(NAME, 1, swarm=False, broker=""), lambda _: None)
+
+    def run(*words: str) -> str:
+        docker = "docker", "--host", f"unix://{cluster.nodes[0].config.socket_path}"
+        return subprocess.run([*docker, "run", *words], capture_output=True, text=True, check=True).stdout
+
+    each = "for n in $(seq 150); do for m in 1 2; do {}; done; done".format
+    try:
+        adding = each("echo address add 172.17.$m.$n/16 dev eth0") + " | ip -batch -; sleep 600"
+        run("-d", "--cap-add", "NET_ADMIN", "--stop-signal", "KILL", "host", "sh", "-c", adding)
+        script = (
+            "until (: </dev/tcp/172.17.2.150/1) 2>&1 | grep -q refused; do :; done;"
+            f"{each(': </dev/tcp/172.17.$m.$n/1')} 2>&1 | grep -c 'connect: Connection refused';"
+            "until [ $(ip neigh | grep -c extern_learn) -ge 300 ]; do sleep 0.1; done;"
+            "ip neigh | grep -c 172.17"
+        )
+        assert run("host", "timeout", str(TIMEOUT_S), "bash", "-c", script).split() == ["300", "300"]
     finally:
         lifecycle.delete(NAME)

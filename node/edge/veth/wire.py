@@ -99,6 +99,8 @@ class VethFrameRelay:
         """The connected veth ends, by interface index."""
         self.destinations: dict[tuple[int, bytes], None] = {}
         """The set of (interface index, destination MAC address) seen in sent frames."""
+        self.on_arp: Callable[[str], None] = lambda network: None
+        """Called with the network namespace of a container that has sent ARP."""
         self.noticed: Callable[[], None] | None = None
         """Called when ends or destinations change. While it is None, destinations are not recorded."""
         self._waiting_for = ""
@@ -253,6 +255,8 @@ class VethFrameRelay:
         for arrival in queue.read(READ_MAX):
             if isinstance(queue, GrowingQueue) and queue.is_busy_with(arrival[2], now):
                 self._start_making_rings(queue)
+            if queue is self._arp and (end := self.ends.get(arrival[0])) is not None:
+                self.on_arp(end.network)
             yield arrival
 
     def _pass_on(self, arrivals: Iterable[Arrival]) -> None:
