@@ -15,6 +15,7 @@ from tests.tools.bench.networks import CABLE, Run, output, ping_ms, redis, wait_
 
 ROUND_TRIPS_MS = 2, 20, 100, 300
 RATES_MBIT = 1, 20, 100, 500
+HIGH_RATE_MBIT = 5000
 CONNECTIONS = 1, 8
 ROUND_TRIP_WITH_RATE_MS = 10
 JITTER_MS = 75
@@ -24,7 +25,7 @@ SEGMENT_BYTES = 1398
 """The payload of TCP with timestamps in an overlay, whose packets have 1,500 bytes on the link."""
 WARM_UP_S, TRANSFER_S = 2, 4
 ON_PAGE = (
-    *((way, "table") for way in ("ms2", "ms300", "jitter", "1x1", "1x8", "500x1", "500x8")),
+    *((way, "table") for way in ("ms2", "ms300", "jitter", "1x1", "1x8", "500x1", "500x8", "high")),
     *((way, "tbf") for way in ("1x1", "500x8")),
 )
 """The ways and baselines at both ends of each range. The rows between them would tell a reader no more."""
@@ -73,13 +74,13 @@ def jitter() -> Iterator[Ways]:
         yield {"jitter": request}
 
 
-def received_mbit(client: Run, server: Run, target: str, connections: int) -> float:
+def received_mbit(client: Run, server: Run, target: str, connections: int, block: str = "16K") -> float:
     """Return the mean rate at which the server reads, once the connections have had time to fill the link."""
     networks.require("iperf3")
     serving = server("iperf3", "--server", "--one-off", "--forceflush", "--format", "k")
     wait_for(serving, "listening")
     # Short blocks, because the server counts whole blocks. Reno, because every kernel has it.
-    options = "--parallel", str(connections), "--length", "16K", "--congestion", "reno"
+    options = "--parallel", str(connections), "--length", block, "--congestion", "reno"
     output(client("iperf3", "--client", target, "--time", str(WARM_UP_S + TRANSFER_S + 1), *options))
     lines = [line.split() for line in output(serving).splitlines() if "Kbits/sec" in line]
     totals = [words for words in lines if connections == 1 or words[0] == "[SUM]"]
@@ -116,6 +117,18 @@ def rates() -> Iterator[Ways]:
         yield {
             f"{rate}x{count}": partial(transfer, rate, count) for rate in RATES_MBIT for count in CONNECTIONS
         }
+
+
+@contextmanager
+def high_rate() -> Iterator[Ways]:
+    """Bulk TCP over a link that is short enough for the default limit of TCP's window."""
+
+    def transfer() -> Figures:
+        measured = received_mbit(near, far["far"], "far", 1, block="128K")
+        return {"measured": measured, "table": HIGH_RATE_MBIT * SEGMENT_BYTES / 1500}
+
+    with sites({"far": {"round_trip": "2ms", "bandwidth": f"{HIGH_RATE_MBIT}mbit"}}) as (near, far):
+        yield {"high": transfer}
 
 
 def _within(what: str, unit: str, way: str, tolerance: float, baseline: str = "table") -> Row:
@@ -155,5 +168,10 @@ The table shows both ends of the measured ranges.
             "link-jitter", jitter, (_within("the mean of requests under jitter", "ms", "jitter", 0.03),)
         ),
         Benchmark("link-rate", rates, _RATE_ROWS),
+        Benchmark(
+            "link-high-rate",
+            high_rate,
+            (_within("one connection over 5 Gbit/s and 2 ms", "Mbit/s", "high", 0.05),),
+        ),
     ),
 )

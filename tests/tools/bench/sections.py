@@ -2,6 +2,7 @@
 
 from tests.tools.bench import (
     bench_branches,
+    bench_delays,
     bench_disks,
     bench_grading,
     bench_judge,
@@ -23,6 +24,7 @@ from tests.tools.bench import (
 SECTIONS = (
     bench_paths.REQUESTS,
     bench_paths.BULK,
+    bench_delays.SECTION,
     bench_ports.SECTION,
     bench_links.SECTION,
     bench_launches.SECTION,
