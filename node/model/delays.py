@@ -17,7 +17,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, kw_only=True):
     destination: str
     packets: int = 0
     bytes: int = 0
-    """The IP packets that have arrived at this node, with the headers of VXLAN if they are an overlay's."""
+    """The IP packets that have got across, with the headers of VXLAN if they are an overlay's."""
     drops: int = 0
     """The packets of this node that the link has lost, or had no room for."""
 

@@ -7,9 +7,10 @@ cache of the switchboards' decisions: the first frame to a destination passes th
 then asks for an entry.
 
 There are two kinds of entries. A *pair* maps a source interface and a destination MAC address to the
-receiving interface. A *way* (FastPathEntry) also applies plain loss, or the NAT of one direction of a
-connection through hosts and balancers. Nodes never edit entries. Each node sends a *statement*
-(ForwardingRequest) of all traffic that the kernel may forward for it, which replaces its previous statement.
+receiving interface. A *way* (FastPathEntry) also applies the *effects* of plain faults and of links
+(loss, bandwidth and delay), or the NAT of one direction of a connection through hosts and balancers.
+Nodes never edit entries. Each node sends a *statement* (ForwardingRequest) of all traffic that the kernel may
+forward for it, which replaces its previous statement.
 The fast path process computes the entries from the latest statements, and gives the kernel the difference.
 
 **The invariants.**
@@ -21,12 +22,13 @@ The fast path process computes the entries from the latest statements, and gives
    or a capture without asking the other. A node that is frozen, disconnected or dead permits nothing.
 3. New entries may be late, but a withdrawn permission is never late unnoticed. The node blocks briefly for
    the response to its statement. After that, its faults are marked as bypassed until the response arrives.
-4. A frame meets a loss in the kernel or in the switchboard, never in both. The kernel's counts of frames and
-   losses are added to the node's counters.
+4. A frame meets an effect in the kernel or in the switchboard, never in both. The two share the queue of a
+   bandwidth, and the kernel's counts are added to the node's counters.
 5. Hosts and balancers still see every SYN, FIN and RST that they translate. The exception is the real
    machine's connections, which the kernel can open itself, and records for them (ports.py).
 
 Begin with process.py, which has a diagram. pairs.py computes the pairs, and chains.py and ways.py the ways.
-rules.py, nat.py and ports.py program the kernel. client.py and statements.py are the nodes' side.
+rules.py, losses.py, nat.py and ports.py program the kernel, and delays/ holds frames for their delays.
+client.py and statements.py are the nodes' side.
 counting.py and flow_counts.py count the frames for the plots of the live page.
 """
