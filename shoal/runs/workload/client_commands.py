@@ -60,6 +60,10 @@ class ExecPerOperationClient:
         await asyncio.wait([task], timeout=timeout_s)
         return ends[0] if ends else Outcome(-1, f"{NO_ANSWER} {timeout_s:g} s", is_late=True)
 
+    async def connect(self, *, needs_primary: bool) -> bool:
+        """Return True: nothing can be done ahead of a command."""
+        return True
+
     def discard_process(self) -> None:
         """Do nothing: there is no long-lived process to discard, because each operation starts its own."""
 
@@ -135,6 +139,18 @@ class PersistentClientProcess:
         """Return how many of this client's earlier processes were discarded, but have not exited yet."""
         self._replaced = [channel for channel in self._replaced if not channel.has_ended]
         return len(self._replaced)
+
+    async def connect(self, *, needs_primary: bool) -> bool:
+        """Start the process ahead of the first statement, and return whether that has not failed.
+
+        Without `echo`, only its first reply shows that it is ready, so it is left to that statement.
+        """
+        if self._echo and not self.is_running:
+            try:
+                await self._start()
+            except CommandNotStarted:
+                return False
+        return True
 
     async def run_command(
         self, words: tuple[str, ...], timeout_s: float, ahead: Sequence[str] = ()

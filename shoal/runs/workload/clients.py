@@ -264,6 +264,7 @@ class WorkloadRunner:
             name = f"{container}/{place}" if is_numbered else container
             client = self._get_or_create_client(name, container, number)
         seat = _Seat(client, moving, place <= spec.clients_per_container, all_clients, confirmed)
+        await self._warm_up.prepare(client, may_write=seat.may_write, may_move=moving is None)
         if self._schedule is None:
             await self._follow_pace(seat, number)
         else:
@@ -301,7 +302,6 @@ class WorkloadRunner:
 
     async def _follow_schedule(self, seat: _Seat, schedule: Schedule) -> None:
         """Make the oldest operation that is due, whenever the client is free. Checkups would delay them."""
-        await self._warm_up.prepare(seat.client, may_write=seat.may_write, may_move=seat.moving is None)
         while turn := await schedule.take():
             operation = None
             if not self._must_pause(seat) and (request := self._choose_request(seat)):
