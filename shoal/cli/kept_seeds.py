@@ -38,9 +38,8 @@ class KeptSeeds:
             if result.samples or result.workloads or result.files:
                 (folder := self.writer.folder / SEEDS / str(result.seed)).mkdir(parents=True)
                 played = generate_scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
-                write_run_folder(
-                    folder, played, result, printed or ContainerOutput(), self.replay_command(result)
-                )
+                printed, again = printed or ContainerOutput(), self.replay_command(result)
+                write_run_folder(folder, played, result, printed, again, private=self.writer.private)
             self._append(self.writer.folder, result)
             self._is_broken = False
 

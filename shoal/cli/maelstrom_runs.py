@@ -106,7 +106,7 @@ class MaelstromTest(MaelstromPlayer):
             json=lambda: fields,
             junit=lambda: results_as_junit(failures, self.replay_command),
             html=lambda: maelstrom_report_html(result, diagram(), again, notes[:1]),
-            keep=lambda to: write_run_folder(to, shown.settings, shown.played, [*notes, *summary], again),
+            keep=lambda to, _: write_run_folder(to, shown.settings, shown.played, [*notes, *summary], again),
         )
 
     def _shrinking_notes(self, whole: Result, shrunk: ShrinkResult) -> list[str]:

@@ -4,7 +4,7 @@ import functools
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -15,6 +15,7 @@ from shoal.cli.terminal import set_status_line
 from shoal.cluster.processes import ignore_interrupts
 from shoal.node.model.visible import escape_control_characters
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 lazy from shoal.judge.verdict import Verdict
 lazy from shoal.report.folder import PAGE, format_json
 lazy from shoal.scenario.files.paths import with_relative_folders
@@ -47,7 +48,7 @@ class Report:
     json: Callable[[], object]
     junit: Callable[[], str]
     html: Callable[[], str]
-    keep: Callable[[Path], None] | None = None
+    keep: Callable[[Path, PrivateFolder], None] | None = None
     """Writes all files of --keep but the HTML report into a folder."""
     subject: str = "this run"
 
@@ -70,11 +71,14 @@ class ResultWriter:
     junit: Path | None = None
     folder: Path | None = None
     as_json: bool = False
+    private: PrivateFolder = field(init=False)
+    """Takes the files of --keep that cannot be searched for secrets."""
     _unwritten_files: int = 0
 
     def __post_init__(self) -> None:
         """Check the paths before the run, so that a typo does not waste it. Raises BadParameter."""
         known_secrets.add_environment(sys.argv[1:])
+        self.private = PrivateFolder(self.folder or Path())
         for option, file in (("--report", self.html), ("--junit", self.junit)):
             if not (file and self.folder and self.folder.resolve().is_relative_to(file.parent.resolve())):
                 require_parent_folder(file, option)
@@ -132,10 +136,10 @@ class ResultWriter:
         if self.folder is not None:
             assert report.keep is not None, "a command without such files refuses --keep"
             with self.printing_write_error(self.folder):
-                report.keep(self.folder)
+                report.keep(self.folder, self.private)
                 (self.folder / PAGE).write_text(render_html(), "utf-8")
                 notes.append(f"The files of {report.subject} are in {self.folder}.")
-        return notes
+        return [*notes, *self.private.notes()]
 
     def _print(self, report: Report, notes: Sequence[str]) -> None:
         set_status_line("")

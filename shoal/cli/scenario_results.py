@@ -19,6 +19,7 @@ from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
 lazy from shoal.report.run_page import run_page_data
 lazy from shoal.web.document import encode_initial_state, page_html
@@ -68,11 +69,12 @@ def scenario_report(
         about = run_page_data(scenario, result, again, recorded.origin)
         return page_html(encode_initial_state(about, recorded.journal))
 
-    def keep(folder: Path) -> None:
-        write_run_folder(folder, scenario, result, recording.printed if recording else NOT_RECORDED, again)
+    def keep(folder: Path, private: PrivateFolder) -> None:
+        printed = recording.printed if recording else NOT_RECORDED
+        write_run_folder(folder, scenario, result, printed, again, private=private)
         if seeds is not None:
             seeds.write_tables(folder, result)
-        if recording and (lines := list(write_damaged_folders(folder, result, recording.copies))):
+        if recording and (lines := list(write_damaged_folders(folder, result, recording.copies, private))):
             write_lines(folder / "data.txt", lines)
 
     shown = result

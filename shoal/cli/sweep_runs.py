@@ -79,6 +79,6 @@ class _SweepCommand:
             json=outcome.as_json,
             junit=outcome.as_junit,
             html=outcome.write_page,
-            keep=lambda _: None,  # each run was stored as it ended
+            keep=lambda *_: None,  # each run was stored as it ended
             subject="this sweep",
         )

@@ -8,7 +8,9 @@ from typing import NamedTuple
 
 from shoal.scenario.results.causes import damaging_crash_of
 from shoal.scenario.results.result import Result
+from shoal.system.masking.files import CannotMask, is_archive, mask_file
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 
 START_S = 5.0
 """How long after the return of a host its containers may start."""
@@ -29,7 +31,9 @@ def period_to_copy(result: Result) -> tuple[float, float] | None:
     return crash.began, min(result.lasted_s, crash.ended + START_S)
 
 
-def write_damaged_folders(folder: Path, result: Result, copies: Iterable[FolderCopy]) -> Iterator[str]:
+def write_damaged_folders(
+    folder: Path, result: Result, copies: Iterable[FolderCopy], private: PrivateFolder
+) -> Iterator[str]:
     """Unpack the first copy of each data folder after the damaging crash, and yield lines about it."""
     if (period := period_to_copy(result)) is None:
         return
@@ -43,10 +47,10 @@ def write_damaged_folders(folder: Path, result: Result, copies: Iterable[FolderC
             if archive.comment:
                 yield f"  it is incomplete: {archive.comment.decode(errors='replace')}"
             (folder / "data").mkdir(0o700, exist_ok=True)
-            yield from _unpack(archive, folder / "data")
+            yield from _unpack(archive, folder / "data", private)
 
 
-def _unpack(archive: zipfile.ZipFile, folder: Path) -> Iterator[str]:
+def _unpack(archive: zipfile.ZipFile, folder: Path, private: PrivateFolder) -> Iterator[str]:
     size = 0
     for entry in archive.infolist():
         path, size = PurePosixPath(known_secrets.mask_text(entry.filename)), size + entry.file_size
@@ -56,10 +60,14 @@ def _unpack(archive: zipfile.ZipFile, folder: Path) -> Iterator[str]:
         if entry.is_dir():
             (folder / path).mkdir(parents=True, exist_ok=True)
             continue
-        content = archive.read(entry).rstrip(b"\0")  # logs are often preallocated
-        masked = known_secrets.mask_bytes(content)
+        content, target = archive.read(entry), folder / path
+        try:
+            masked = mask_file(content) if is_archive(content) else known_secrets.mask_bytes(content)
+        except CannotMask as error:
+            masked, target = content, private.place_for(target)
+            yield f"  {path} may hold secrets, and is in {target} instead: {error}"
         if masked != content:
-            yield f"  secrets in {path} are overwritten with asterisks"
-        with (folder / path).open("wb") as file:
-            file.write(masked)
-            file.truncate(entry.file_size)
+            yield f"  secrets in {path} are masked"
+        with target.open("wb") as file:
+            file.write(masked.rstrip(b"\0"))  # logs are often preallocated
+            file.truncate(len(masked))

@@ -17,6 +17,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.model import Scenario
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed.transcript import ContainerOutput
 
 PAGE = "report.html"
@@ -24,19 +25,21 @@ SWEEP_FILE = "shoal-sweep.json"
 """Marks the folder of a sweep."""
 
 
-def write_run_folder(
+def write_run_folder(  # noqa: PLR0913
     folder: Path,
     scenario: Scenario,
     result: Result,
     printed: ContainerOutput,
     again: str,
     *,
+    private: PrivateFolder,
     with_requests: bool = True,
 ) -> None:
     """Write a run's verdict, events, history and logs into an empty folder. Raises OSError.
 
     The HTML report and the tables are written separately. ``again`` is the command that repeats the run.
-    Without ``with_requests``, verdict.json leaves the requests to requests.csv.
+    Without ``with_requests``, verdict.json leaves the requests to requests.csv. A file that cannot be
+    searched for secrets goes to ``private``.
     """
     text = [*map(str, printed.gaps), *summary(scenario, result, again)]
     write_verdict(folder, text, result.as_json(with_samples=with_requests))
@@ -58,7 +61,7 @@ def write_run_folder(
             file = folder / f"jepsen-{number}-{workload.model}.json"
             write_lines(file, export_for_jepsen(workload, workload.basis))
     write_logs(folder, _logs_of(printed))
-    if remarks := [*write_run_files(folder, result.files)]:
+    if remarks := [*write_run_files(folder, result.files, private)]:
         write_lines(folder / "files.txt", remarks)
 
 

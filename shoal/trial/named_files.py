@@ -15,6 +15,7 @@ from pathlib import Path
 from shoal.node.text import without_terminal_codes
 from shoal.system.masking.files import CannotMask, mask_file
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 
 RUN_BYTES_MAX, RECENT_BYTES_MAX, KEPT_BYTES_MAX = 32 << 20, 128 << 20, 256 << 20
 """The limits for one run, for the runs that may yet be quoted, and for those that are."""
@@ -115,7 +116,7 @@ class NamedFiles:
             has_room = _size_of(contents, *self._kept.values()) <= KEPT_BYTES_MAX
             self._kept.setdefault(output, contents if has_room else dict.fromkeys(contents))
 
-    def save_lost(self, output: str, target: Path) -> Iterator[str]:
+    def save_lost(self, output: str, target: Path, private: PrivateFolder) -> Iterator[str]:
         """Save in a folder those kept files of a run that have changed or gone, and yield notes on them."""
         saved = []
         for path, content in self._kept.get(output, {}).items():
@@ -126,11 +127,7 @@ class NamedFiles:
             elif not _has_content(path, content):
                 copy = target / known_secrets.mask_text(str(shown)).lstrip("/")
                 try:
-                    masked = mask_file(content)
-                    copy.parent.mkdir(parents=True, exist_ok=True)
-                    copy.write_bytes(masked)
-                except CannotMask as error:
-                    yield f"{shown} is lost, because Shoal cannot mask its secrets: {error}"
+                    copy = _write_masked(copy, content, private)
                 except OSError as error:
                     yield f"{shown} is lost, because {copy} cannot be written: {error.strerror}"
                 else:
@@ -143,6 +140,17 @@ class NamedFiles:
                 f"files that the tests name may be lost, because Shoal has searched only {ENTRIES_MAX:,} "
                 "entries of your folders: let the tests print the absolute path of each file"
             )
+
+
+def _write_masked(file: Path, content: bytes, private: PrivateFolder) -> Path:
+    """Write a file with its secrets masked, or else to the private folder. Return where it is."""
+    try:
+        content = mask_file(content)
+    except CannotMask:
+        file = private.place_for(file)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_bytes(content)
+    return file
 
 
 def _possible_paths(output: str) -> Iterator[str]:

@@ -36,6 +36,7 @@ from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed.interface import Unsupported
 lazy from shoal.docker.compose.program.reading import project_env_var_assignments
 lazy from shoal.engines.sweep.guest_player import GuestPlayer
@@ -72,6 +73,7 @@ class SweepDriver:
         """Whether this command has played a run, so that a refusal concerns only its point."""
         self._why_stopped = ""
         self._notes: dict[str, None] = {}
+        self._private, self._log = PrivateFolder(folder.path), progress.log
         self._scenarios: dict[tuple[str, ...], Scenario] = {}
         """The scenarios of the runs that the pool holds."""
 
@@ -102,6 +104,9 @@ class SweepDriver:
                 self._play_despite_breaks(machines)
         except (_Stopped, ChangedScenario) as error:
             self._why_stopped = str(error)
+        finally:
+            for note in self._private.notes():
+                self._log(note)
 
     @property
     def _is_serial(self) -> bool:
@@ -187,7 +192,9 @@ class SweepDriver:
         if self._request.options.keep:
             played = generate_scenario_for_seed(with_detour(scenario, result.detour), run.seed)
             folder, again = self._folder.make_folder_of(run), self.replay_command(run)
-            write_run_folder(folder, played, result, measured.printed, again, with_requests=False)
+            write_run_folder(
+                folder, played, result, measured.printed, again, private=self._private, with_requests=False
+            )
             if measured.crash:
                 write_lines(folder / "crash.txt", measured.crash.splitlines())
         self._rows.append(self._folder.tables.append(tables_of(result, Label(*run))))

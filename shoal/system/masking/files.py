@@ -17,7 +17,16 @@ UNPACKED_BYTES_MAX, DEPTH_MAX = 256 << 20, 4
 """The limits for all archives in one file."""
 OVERLAP_BYTES = 1 << 13
 """How far a secret can reach across the place at which a stream is cut."""
-_ZIP, _GZIP, _7ZIP = b"PK\3\4", b"\x1f\x8b\x08", b"7z\xbc\xaf\x27\x1c"
+_ZIP, _GZIP = b"PK\3\4", b"\x1f\x8b\x08"
+_UNREADABLE = {
+    b"7z\xbc\xaf\x27\x1c": "7-Zip",
+    b"Rar!\x1a\x07": "RAR",
+    b"\x04\x22\x4d\x18": "LZ4",
+    b"LZIP\1": "lzip",
+    b"\x1f\x9d\x90": "compress",
+    b"\xff\6\0\0sNaPpY": "Snappy",
+}
+"""The formats that Python cannot unpack, by how their files begin."""
 _TAR, _TAR_OFFSET = b"ustar", 257
 _COMPRESSORS = {
     **{b"BZh%d1AY" % level: bz2 for level in range(1, 10)},
@@ -44,7 +53,7 @@ class CannotMask(Exception):
 
 def is_archive(start: bytes) -> bool:
     """Return whether a file that begins with these bytes is an archive, so that it needs ``mask_file``."""
-    return start.startswith((_ZIP, _GZIP, _7ZIP, *_COMPRESSORS)) or _is_tar(start)
+    return start.startswith((_ZIP, _GZIP, *_COMPRESSORS, *_UNREADABLE)) or _is_tar(start)
 
 
 def _is_tar(start: bytes) -> bool:
@@ -53,6 +62,9 @@ def _is_tar(start: bytes) -> bool:
 
 def mask_stream(pieces: Iterable[bytes]) -> Iterator[bytes]:
     """Yield a long file without its secrets, and otherwise byte for byte. A binary file keeps its length."""
+    if not known_secrets.has_secrets:
+        yield from pieces
+        return
     held, is_binary = b"", False
     for piece in pieces:
         is_binary |= b"\0" in piece
@@ -78,6 +90,8 @@ def _mask_plain(data: bytes, *, is_binary: bool) -> bytes:
 
 def mask_file(content: bytes) -> bytes:
     """Return a file's content without secrets. A binary file keeps its length. Raises CannotMask."""
+    if not known_secrets.has_secrets:
+        return content
     try:
         return _Masker().mask(content, 0)
     except _DAMAGE as error:
@@ -89,8 +103,9 @@ class _Masker:
         self._bytes_left = UNPACKED_BYTES_MAX
 
     def mask(self, content: bytes, depth: int) -> bytes:
-        if content.startswith(_7ZIP):
-            raise CannotMask("it is an archive of 7-Zip")
+        for start, name in _UNREADABLE.items():
+            if content.startswith(start):
+                raise CannotMask(f"it is an archive of {name}")
         if depth > DEPTH_MAX:
             raise CannotMask(f"it has more than {DEPTH_MAX} archives inside each other")
         if content.startswith(_ZIP):
@@ -100,15 +115,17 @@ class _Masker:
         elif content.startswith(_GZIP):
             with gzip.GzipFile(fileobj=io.BytesIO(content)) as file:
                 plain = self._counted(file.read(self._bytes_left + 1))
-                name = content[: content.find(b"\0", 10)]  # the header can have the original's name
             masked = self.mask(plain, depth + 1)
-            is_clean = masked == plain and known_secrets.mask_bytes(name) == name
+            # The header can have the original's name, and a comment.
+            is_clean = masked == plain and known_secrets.mask_bytes(content) == content
             return content if is_clean else gzip.compress(masked)
         for start, module in _COMPRESSORS.items():
             if content.startswith(start):
                 with module.open(io.BytesIO(content)) as stream:
                     plain = self._counted(stream.read(self._bytes_left + 1))
                 masked = self.mask(plain, depth + 1)
+                if masked == plain and known_secrets.mask_bytes(content) != content:
+                    raise CannotMask("it has a secret outside its compressed data")
                 return content if masked == plain else bytes(module.compress(masked))
         if b"\0" not in content:
             with suppress(UnicodeError):
@@ -143,6 +160,8 @@ class _Masker:
                 is_clean &= masked == plain
                 member.size = len(masked)
                 target.addfile(member, io.BytesIO(masked))
+            if content[source.offset :].strip(b"\0"):  # tarfile takes a damaged header for the end
+                raise CannotMask("it is a tar with data after its last readable member")
         return content if is_clean else packed.getvalue()
 
     def _counted(self, unpacked: bytes) -> bytes:

@@ -89,6 +89,11 @@ class KnownSecrets:
         """Learn an id that looks like a login, as lost-job:worker:postgres@INSERT does, but is none."""
         self._public_ids.add(name)
 
+    @property
+    def has_secrets(self) -> bool:
+        """Whether there is anything to mask."""
+        return bool(self._matcher)
+
     def mask_text(self, text: str) -> str:
         """Replace each secret in a text with <secret:NAME>."""
         if not self._variables:  # as in most commands, which then need not load the matcher
@@ -110,7 +115,7 @@ class KnownSecrets:
             masked = self.mask_text(text)
             return literal if masked == text else json.dumps(masked)
 
-        if not self._matcher:
+        if not self.has_secrets:
             return document
         return _JSON_STRING.sub(lambda found: mask_literal(found[0]), document)
 

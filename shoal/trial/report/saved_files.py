@@ -15,6 +15,7 @@ from shoal.scenario.schema.model import Scenario, is_local_exec_step
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, SavedFinding
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.masking.known import REFERENCE, known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.trial.judge.ids import broad_id
 from shoal.trial.result import TryCommandResult
 from shoal.trial.runner import ExperimentRunner
@@ -46,9 +47,11 @@ class FindingFiles:
         recorder, folder = self.runner.recorder, self.folder.parent / FILES_FOLDER
         outputs = [(row.name, row.output) for row in recorder.result.rows if row.is_bad or row.findings]
         outputs += [(seen.experiment, seen.output) for seen in recorder.result.unexplained]
+        private = PrivateFolder(folder)
         for name, output in outputs:
             target = folder / _as_file_name(known_secrets.mask_text(name))
-            recorder.add_notes(*recorder.named_files.save_lost(output, target))
+            recorder.add_notes(*recorder.named_files.save_lost(output, target, private))
+        recorder.add_notes(*private.notes())
 
     def _with_saved_scenarios(self, result: TryCommandResult) -> TryCommandResult:
         files, counts = {}, Counter(broad_id(found.id) for found in result.findings)

@@ -9,6 +9,7 @@ from shoal.cli.commands import play, sim
 from shoal.report.folder import write_run_folder
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.result import Line, Result
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed.transcript import ContainerLogGap, ContainerOutput
 
 pytestmark = pytest.mark.slow
@@ -67,7 +68,14 @@ def test_a_log_with_a_gap_says_so(tmp_path):
     printed = ContainerOutput(
         lines=(Line(at=1, who="../db", what="hello"),), gaps=(ContainerLogGap("../db", "it was too long"),)
     )
-    write_run_folder(tmp_path, parse(SCENARIO), Result(title="Kept", world="live", seed=0), printed, "again")
+    write_run_folder(
+        tmp_path,
+        parse(SCENARIO),
+        Result(title="Kept", world="live", seed=0),
+        printed,
+        "again",
+        private=PrivateFolder(tmp_path),
+    )
     (log,) = (tmp_path / "logs").iterdir()
     for file in (log, tmp_path / "verdict.txt"):
         assert "the log of ../db is incomplete: it was too long" in file.read_text()
@@ -77,7 +85,9 @@ def test_no_kept_file_has_a_raw_control_character(tmp_path):
     text = "\x1b]0;title\a\x9b2J"
     lines = (Line(at=1, who="db", what=text),)
     result = Result(title=text, world="live", seed=0, story=lines)
-    write_run_folder(tmp_path, parse(SCENARIO), result, ContainerOutput(lines=lines), text)
+    write_run_folder(
+        tmp_path, parse(SCENARIO), result, ContainerOutput(lines=lines), text, private=PrivateFolder(tmp_path)
+    )
     for name in ("verdict.txt", "verdict.json", "events.log", "logs/db.log"):
         assert "\\u001b]0;title\\u0007\\u009b2J" in (tmp_path / name).read_text(), name
     assert json.loads((tmp_path / "verdict.json").read_text())["title"] == text

@@ -13,14 +13,19 @@ from compression import zstd
 
 import pytest
 
-from shoal.report.run_files import write_run_files
+from shoal.report import run_files
 from shoal.scenario.results.run_files import RunFile, new_quota
 from shoal.system.machine.spool import PIECE_BYTES, Spool
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.system.masking.rules import Source
 from shoal.testbed.command_output import CommandOutput
 
 SECRET = "k9Xq2mVt7LwZp4Rb"
+
+
+def write_run_files(folder, files):
+    return run_files.write_run_files(folder, files, PrivateFolder(folder))
 
 
 def spool_of(data):

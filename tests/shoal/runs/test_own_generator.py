@@ -14,6 +14,7 @@ from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.files.vary import read_grid
 from shoal.scenario.results import run_files
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed import command_output
 from tests.verdicts.as_script import perform
 
@@ -48,7 +49,7 @@ def played(*steps, more=""):
 
 def kept(result, folder):
     """Return the text of each file that --keep writes for the steps and /out, and the remarks on them."""
-    remarks = "\n".join(write_run_files(folder, result.files))
+    remarks = "\n".join(write_run_files(folder, result.files, PrivateFolder(folder)))
     files = (path for path in folder.rglob("*") if path.is_file())
     return {str(path.relative_to(folder)): path.read_text() for path in files}, remarks
 

@@ -13,6 +13,7 @@ import pytest
 
 from shoal.cli.try_runs import TryCommand
 from shoal.system.masking.known import known_secrets
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.system.masking.rules import Source
 from shoal.trial import named_files
 from shoal.trial.entry import ProjectTrial
@@ -62,9 +63,9 @@ def test_a_named_file_is_saved_only_if_it_has_changed(tmp_path, name, output):
     files, output = NamedFiles(str(tmp_path)), output.replace("FOLDER", str(tmp_path))
     files.read_after_failure(output, time.time())
     files.keep(output)
-    assert list(files.save_lost(output, tmp_path / "kept")) == []
+    assert list(files.save_lost(output, tmp_path / "kept", PrivateFolder(tmp_path / "kept"))) == []
     file.write_text("later")
-    assert len(list(files.save_lost(output, tmp_path / "kept"))) == 1
+    assert len(list(files.save_lost(output, tmp_path / "kept", PrivateFolder(tmp_path / "kept")))) == 1
     assert (tmp_path / "kept" / name).read_text() == "first"
 
 
@@ -76,7 +77,7 @@ def test_neither_a_large_file_nor_an_older_file_is_kept(tmp_path, monkeypatch, a
     files.read_after_failure("video", time.time() + age_s)
     files.keep("video")
     (tmp_path / "video").unlink()
-    assert "".join(files.save_lost("video", tmp_path)).rpartition(", ")[2] == note
+    assert "".join(files.save_lost("video", tmp_path, PrivateFolder(tmp_path))).rpartition(", ")[2] == note
     assert list(tmp_path.iterdir()) == []
 
 
@@ -89,7 +90,7 @@ def notes_after_loss(folder, names, output):
     files.keep(output)
     for name in names:
         (folder / name).unlink()
-    return list(files.save_lost(output, folder / "kept"))
+    return list(files.save_lost(output, folder / "kept", PrivateFolder(folder / "kept")))
 
 
 @pytest.mark.parametrize(
@@ -137,7 +138,7 @@ def saved_copy(folder, content):
     files.read_after_failure("see trace", time.time())
     files.keep("see trace")
     file.unlink()
-    notes = "".join(files.save_lost("see trace", folder / "kept"))
+    notes = "".join(files.save_lost("see trace", folder / "kept", PrivateFolder(folder / "kept")))
     return notes, [copy.read_bytes() for copy in folder.glob("kept/*")]
 
 
@@ -160,6 +161,7 @@ def test_a_saved_file_has_its_secrets_masked(tmp_path, pack, unpack, mask):
     assert unpack(copy) == b"Bearer " + mask + b"\n"
 
 
-def test_an_archive_that_cannot_be_read_is_not_saved(tmp_path):
-    notes, copies = saved_copy(tmp_path, zipped(b"tok-4f9a8b7c6d5e")[:-30])
-    assert ("cannot mask its secrets" in notes, copies) == (True, [])
+def test_an_archive_that_cannot_be_read_is_saved_apart(tmp_path):
+    notes, copies = saved_copy(tmp_path, damaged := zipped(b"tok-4f9a8b7c6d5e")[:-30])
+    (apart,) = tmp_path.glob("kept-unmasked-*/trace")
+    assert (f"see {apart}" in notes, apart.read_bytes(), copies) == (True, damaged, [])

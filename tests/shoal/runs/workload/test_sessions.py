@@ -12,6 +12,7 @@ from shoal.node.errors import Conflict
 from shoal.report.folder import write_run_folder
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError
+from shoal.system.masking.private_folder import PrivateFolder
 from shoal.testbed.transcript import ContainerOutput
 from tests.support.choice import one_in
 from tests.support.database import LISTS, SET, Database
@@ -175,7 +176,14 @@ def judged(*words):
 def test_a_kept_history_gets_the_same_verdict_in_both_forms(client, workload, steps, model, code, tmp_path):
     database = Database()
     result = database.played(client, workload, steps)
-    write_run_folder(tmp_path, database.scenario(client, workload, steps), result, ContainerOutput(), "")
+    write_run_folder(
+        tmp_path,
+        database.scenario(client, workload, steps),
+        result,
+        ContainerOutput(),
+        "",
+        private=PrivateFolder(tmp_path),
+    )
     again, said = judged(tmp_path, "--json")
     assert (again, json.loads(said)["workloads"][0]["sentence"]) == (code, result.headline)
     assert judged(tmp_path / f"jepsen-1-{model}.json", "--model", model)[0] == code
@@ -188,7 +196,14 @@ def test_a_kept_history_gets_the_same_verdict_in_both_forms(client, workload, st
 
 def test_a_kept_run_that_did_not_recover_still_fails(tmp_path):
     database, given = Database(), ("serial, recovers", f"{SET}, recovery: 1s", KILL)
-    write_run_folder(tmp_path, database.scenario(*given), database.played(*given), ContainerOutput(), "")
+    write_run_folder(
+        tmp_path,
+        database.scenario(*given),
+        database.played(*given),
+        ContainerOutput(),
+        "",
+        private=PrivateFolder(tmp_path),
+    )
     assert judged(tmp_path)[0] == 1
 
 
