@@ -14,6 +14,7 @@ from functools import partial
 from typing import NamedTuple
 from urllib.parse import quote, quote_plus
 
+from shoal.system.masking.block_search import BlockSearch
 from shoal.system.masking.rules import IsPublic, SecretText
 
 BLOCK = 6
@@ -117,6 +118,7 @@ class SecretMatcher:
             last = 0 if spelling.secret.has_public_parts else len(text) - BLOCK
             for offset in (*range(0, last, BLOCK), last):
                 self._blocks.setdefault(text[offset : offset + BLOCK], []).append((spelling, offset))
+        self._search = BlockSearch(self._blocks, BLOCK)
         words = "|".join(map(re.escape, sorted(self._words, key=len, reverse=True)))
         before = rf"{_BEFORE_A_CREDENTIAL}|:(?=(?:{words})@)"  # the latter is the login of a URL
         self._word_as_password = re.compile(rf"(?:{before})({words})(?![\w-])")
@@ -152,8 +154,8 @@ class SecretMatcher:
 
     def _find_by_blocks(self, text: str, is_chunk: bool) -> Iterator[SecretMatch]:
         blocks, end = self._blocks, 0
-        for position in range(len(text) - BLOCK + 1):
-            if text[position : position + BLOCK] in blocks and position + BLOCK > end:
+        for position in self._search.positions(text):
+            if position + BLOCK > end:
                 for spelling, offset in blocks[text[position : position + BLOCK]]:
                     match = _extend(text, position, spelling, offset)
                     if self._reveals_secret(text, match, is_chunk):
