@@ -1,7 +1,6 @@
 """The Container class for scripts and tests. Its methods are named after docker commands and faults."""
 
 import shlex
-from functools import partial
 
 from shoal.docker import api
 from shoal.docker.api.containers import State
@@ -80,7 +79,7 @@ class Container:
 
         Lines from before the last start do not count. Raises Undecided if the line may have been lost.
         """
-        find_line = partial(self._session.logs.find_matching_line, self.name, pattern)
+        find_line = self._session.logs.line_finder(self.name, pattern)
         try:
             return self._session.poll(find_line, timeout_s, f'{self.name} has not printed "{pattern}"')
         except TimeoutError as late:

@@ -150,9 +150,9 @@ class ScriptSession:
         at = round(self.testbed.now(), 6) - (MOMENT_S if is_step else 0.0)
         self.actions.append(LogLine(max(at, self.actions[-1].at) if self.actions else at, "", text))
 
-    def _output(self) -> ContainerOutput:
+    def _output(self, after: int) -> ContainerOutput:
         self.run.script.mark_script_tests_containers()
-        return self.wait_for(self.testbed.read_container_output(others=True))
+        return self.wait_for(self.testbed.read_container_output(others=True, after=after))
 
     def merged_log(self) -> list[LogLine]:
         """Return the containers' output, the script's actions and notes on lost output, sorted by time."""

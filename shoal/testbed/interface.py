@@ -315,12 +315,13 @@ class Testbed(HostController, Protocol):
         """
 
     async def read_container_output(
-        self, *, others: bool = False, with_lines: bool = True
+        self, *, others: bool = False, with_lines: bool = True, after: int = 0
     ) -> ContainerOutput:
         """Return the output and exits of this run's containers so far, and any gaps in their logs.
 
         With ``others``, include containers that were created outside the run on a shared cluster. If
-        ``with_lines`` is False, the log lines may be omitted, which is faster.
+        ``with_lines`` is False, the log lines may be omitted, which is faster. With the ``cursor`` of an
+        earlier result as ``after``, the lines that were whole then are omitted.
         """
 
     # -- what observers see -----------------------------------------------------------------------

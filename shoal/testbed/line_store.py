@@ -63,9 +63,15 @@ class LineStore:
         other._blocks, other._latest = [*self._blocks], [*self._latest]
         return other
 
-    def read(self, names: Mapping[int, str], start: float) -> tuple[Sequence[Line], Sequence[float]]:
-        """Return the lines of these containers by time, with times since ``start``, and their lateness."""
-        order = array("I", (index for index in order_by_time(self.at) if self.writer[index] in names))
+    def read(
+        self, names: Mapping[int, str], start: float, after: int = 0
+    ) -> tuple[Sequence[Line], Sequence[float]]:
+        """Return the lines of these containers by time, with times since ``start``, and their lateness.
+
+        The first ``after`` lines of the store are skipped.
+        """
+        indexes = (after + index for index in order_by_time(self.at[after:] if after else self.at))
+        order = array("I", (index for index in indexes if self.writer[index] in names))
         lines, late_s = _StoredLines(self, order, names, start), map(self.late_s.__getitem__, order)
         if len(order) > AS_OBJECTS_MAX:
             return lines, array("d", late_s)

@@ -84,6 +84,8 @@ class ContainerOutput:
     """Who has tried to reach whom, with one entry for each ordered pair of containers."""
     contacts_gap: str = ""
     """Why contacts may be missing, or "" if they are complete."""
+    cursor: int = 0
+    """As ``after`` of a later read, it skips the lines that were whole by now."""
 
     def unpacked(self) -> ContainerOutput:
         """Return the output with all its lines in memory, as a message needs them."""
@@ -207,10 +209,12 @@ class ContainerOutputCollector:
         counts: Callable[[Named], bool] = lambda _: True,
         *,
         with_lines: bool = True,
+        after: int = 0,
     ) -> ContainerOutput:
         """Return the output that containers have printed so far, with times relative to ``start``.
 
         ``counts`` is a filter function that selects the containers to include. By default, all are included.
+        ``after`` is the ``cursor`` of an earlier read.
         """
         logs = dict.fromkeys(log for log in self._logs.values() if counts(log.named))
         store, unfinished = self._lines if with_lines else LineStore(), []
@@ -221,7 +225,7 @@ class ContainerOutputCollector:
                 text = _decode_line(part.data)
                 store.append(part.at, part.at - part.since, log.number, text)
                 unfinished.append(Line(at=round(part.at - start, 6), who=log.named.name, what=text))
-        lines, late_s = store.read({log.number: log.named.name for log in logs}, start)
+        lines, late_s = store.read({log.number: log.named.name for log in logs}, start, after)
         gaps = [ContainerLogGap(log.named.name, log.gap) for log in logs if log.gap]
         if self._has_too_many:
             gaps.append(ContainerLogGap("", f"only {CONTAINERS_MAX:,} containers are followed"))
@@ -233,6 +237,7 @@ class ContainerOutputCollector:
             programs=tuple(self._summarize_program(log, start, now) for log in logs if log.has_run),
             contacts=self.contacts.read({log.named.container: log.named.name for log in logs}, start, now),
             contacts_gap=gaps[-1].reason if self._has_too_many else self.contacts.gap,
+            cursor=len(self._lines),
         )
 
     def _summarize_program(self, log: _ContainerLog, start: float, now: float) -> MainProcessSummary:

@@ -205,6 +205,7 @@ class LiveOutputCollector:
         project: str,
         others: bool,
         with_lines: bool = True,
+        after: int = 0,
     ) -> ContainerOutput:
         """Return the output collected so far from the containers that the predicate ``is_own`` selects.
 
@@ -225,7 +226,9 @@ class LiveOutputCollector:
             for node, failure in zip(self._journals, failures, strict=True)
             for gap in self._output_gaps(node, failure, is_included)
         ]
-        printed = self._transcript.read(start, time.monotonic(), is_included, with_lines=with_lines)
+        printed = self._transcript.read(
+            start, time.monotonic(), is_included, with_lines=with_lines, after=after
+        )
         printed = replace(printed, gaps=(*printed.gaps, *gaps, *self._unfollowed))
         return replace(printed, contacts_gap=printed.contacts_gap or next(self._contact_gaps(printed), ""))
 

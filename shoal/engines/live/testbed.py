@@ -338,12 +338,17 @@ class LiveTestbed:
         tunnels.connect_tunnel(self.configs[node].socket_path, container, tunnel, host, port)
 
     async def read_container_output(
-        self, *, others: bool = False, with_lines: bool = True
+        self, *, others: bool = False, with_lines: bool = True, after: int = 0
     ) -> ContainerOutput:
         if not self._follows:
             return ContainerOutput()
         return await self._output.read(
-            self._start, self._changes.has_created, others=others, project=self.project, with_lines=with_lines
+            self._start,
+            self._changes.has_created,
+            others=others,
+            project=self.project,
+            with_lines=with_lines,
+            after=after,
         )
 
     async def _call_engine_api_in_thread[Result](self, node: str, ask: Callable[[], Result]) -> Result:

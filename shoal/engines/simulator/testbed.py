@@ -299,14 +299,14 @@ class SimulatedTestbed(WorldListener):
         return list(self._transcript.read(self._start, self._world.clock.now()).lines)
 
     async def read_container_output(
-        self, *, others: bool = False, with_lines: bool = True
+        self, *, others: bool = False, with_lines: bool = True, after: int = 0
     ) -> ContainerOutput:
         """Return the output that the containers have printed during the run.
 
         The flag ``others``, which asks to include containers from outside the run, has no effect: a
         simulation has no such containers.
         """
-        return self._transcript.read(self._start, self._world.clock.now(), with_lines=with_lines)
+        return self._transcript.read(self._start, self._world.clock.now(), with_lines=with_lines, after=after)
 
     def _schedule_snapshot(self) -> None:
         """Schedule a snapshot of the swarm's state for the run's observer, unless one is already pending."""

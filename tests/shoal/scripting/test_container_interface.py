@@ -60,6 +60,17 @@ def test_a_line_of_an_earlier_start_does_not_count() -> None:
         assert len(calm.logs) == 2
 
 
+def test_a_line_counts_once_it_is_whole_and_only_for_the_start_that_began_it() -> None:
+    program = "import os, time; os.write(1, b're'); time.sleep(1); os.write(1, b'ady\\nready?')"
+    with shoal.simulated(nodes=1) as swarm:
+        slow = swarm.run("slow", "python", "-c", f"{program}; time.sleep(99)", image="python")
+        assert slow.wait_for_log("re").text == "ready"
+        slow.restart()
+        restarted = swarm.now
+        found = slow.wait_for_log("re")
+        assert (found.text, found.at > restarted) == ("ready", True)
+
+
 def test_lines_have_the_time_at_which_they_were_printed(swarm: shoal.Swarm, counter: shoal.Container) -> None:
     start = counter.wait_for_log("start")
     swarm.sleep(3.5)
