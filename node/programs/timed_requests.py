@@ -219,8 +219,10 @@ def _split_url(text: str, *, keeps_connection: bool) -> tuple[Origin, bytes]:
     if url.scheme != "http" or not url.hostname or url.username is not None:
         raise _NeedsProgram
     target = quote((url.path or "/") + (url.query and f"?{url.query}"), safe="%/?:@!$&'()*+,;=[]{}|^")
-    closing = "" if keeps_connection else "Connection: close\r\n"
-    head = f"GET {target} HTTP/1.1\r\nHost: {url.netloc}\r\nUser-Agent: Wget\r\n{closing}\r\n"
+    connection = "keep-alive" if keeps_connection else "close"
+    head = (
+        f"GET {target} HTTP/1.1\r\nHost: {url.netloc}\r\nUser-Agent: Wget\r\nConnection: {connection}\r\n\r\n"
+    )
     return (url.hostname, port), head.encode()
 
 

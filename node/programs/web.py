@@ -1,7 +1,8 @@
 """wget, and a small web server for the images nginx and traefik/whoami.
 
-The server's default page shows the server, the client and the request. Each connection has its own task and
-serves one request. `docker pause` freezes them all.
+The server's default page shows the server, the client and the request. Each connection has its own task, and
+`docker pause` freezes them all. A connection serves one request, unless that has `Connection: keep-alive`.
+HTTP/1.1 alone is not enough, since programs in stored recordings may read until the connection ends.
 """
 
 import asyncio
@@ -23,12 +24,15 @@ from .resolve import address_of
 TCP_PORT = 80
 BACKLOG = 511
 CONNECTIONS_MAX = 1_024
+KEPT_MAX = CONNECTIONS_MAX // 2
+"""While more connections are open, none is kept, so that idle ones leave room for new clients."""
 REQUEST_S = 60.0
-"""The timeout for reading a request and writing its response."""
+"""The timeout for awaiting a request and writing its response."""
 LINGER_S = 5.0
 """How long the client may take to close the connection."""
 ROOT = "/usr/share/nginx/html"
 _REQUEST = re.compile(r"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) ([\x21-\x7e]+) HTTP/1\.[01]")
+_LENGTH = re.compile(r"[0-9]{1,15}")
 DOWNLOAD_S = 900.0
 _URL = re.compile(r"(?:http://)?(\[[0-9a-fA-F:.]+\]|[^/:?#\s]+)(?::(\d{1,5}))?([/?][^#\s]*)?")
 
@@ -57,18 +61,19 @@ async def _serve_http(process: Process) -> int:
         bugs.append(error)
         listener.close()
 
-    scope = TaskScope(stop_on_internal_error)
+    scope, open_streams = TaskScope(stop_on_internal_error), set[TcpStream]()
     try:
         while True:
             try:
                 stream = await listener.accept()
             except OSError:
                 break  # a signal has closed it
-            if len(scope.running_task_names) >= CONNECTIONS_MAX:
+            if len(open_streams) >= CONNECTIONS_MAX:
                 stream.abort()
             else:
+                open_streams.add(stream)
                 scope.start(
-                    process.run_pausable(_serve_request, process, stream),
+                    process.run_pausable(_serve_connection, process, stream, open_streams),
                     f"connection from {stream.remote[0]}",
                 )
     finally:
@@ -79,37 +84,63 @@ async def _serve_http(process: Process) -> int:
     return 0
 
 
-async def _serve_request(process: Process, stream: TcpStream) -> None:
-    """Serve one request, and write an access log line."""
+async def _serve_connection(process: Process, stream: TcpStream, open_streams: set[TcpStream]) -> None:
+    """Serve the requests of a connection, and write an access log line for each."""
+    received = b""
     try:
-        async with asyncio.timeout(REQUEST_S):
-            head = b""
-            while b"\r\n\r\n" not in head and len(head) < HEAD_BYTES_MAX:
-                if not (data := await stream.read()):
-                    return
-                head += data
-            lines = head.partition(b"\r\n\r\n")[0].decode("latin-1").split("\r\n")
-            status, body = _build_response(process, stream, lines)
-            shown = b"" if lines[0].startswith("HEAD ") else body
-            date = formatdate(process.clock.wall(), usegmt=True)
-            answer = (
-                f"HTTP/1.1 {status}\r\nServer: shoal\r\nDate: {date}\r\nContent-Type: text/plain\r\n"
-                f"Content-Length: {len(body)}\r\nConnection: close\r\n\r\n"
-            )
-            await stream.write(answer.encode() + shown)
-            stream.finish()
-        timestamp = datetime.fromtimestamp(process.clock.wall(), UTC)
-        process.stdout.write(
-            f'{stream.remote[0]} - - [{timestamp:%d/%b/%Y:%H:%M:%S} +0000] "{ascii(lines[0])[1:-1]}" '
-            f"{status[:3]} {len(shown)}\n"
-        )
+        while True:
+            async with asyncio.timeout(REQUEST_S):
+                while b"\r\n\r\n" not in received and len(received) < HEAD_BYTES_MAX:
+                    if not (data := await stream.read()):
+                        return
+                    received += data
+                head, is_whole, received = received.partition(b"\r\n\r\n")
+                lines = head.decode("latin-1").split("\r\n")
+                body_bytes = _body_to_skip(lines) if is_whole and len(open_streams) <= KEPT_MAX else None
+                await _respond(process, stream, lines, is_last=body_bytes is None)
+                if body_bytes is None:
+                    break
+                while len(received) < body_bytes:
+                    body_bytes -= len(received)
+                    if not (received := await stream.read()):
+                        return
+                received = received[body_bytes:]
         async with asyncio.timeout(LINGER_S):
             while await stream.read():
                 pass
     except OSError:
         return  # the client has gone or is too slow; TimeoutError is an OSError too
     finally:
+        open_streams.discard(stream)
         stream.close()
+
+
+def _body_to_skip(lines: list[str]) -> int | None:
+    """Return how many bytes lie between a request's head and the next request; None if it is the last."""
+    fields = (line.lower().partition(":") for line in lines[1:])
+    headers = {name: text.strip() for name, _, text in fields}
+    if headers.get("connection") != "keep-alive" or "transfer-encoding" in headers:
+        return None
+    length = headers.get("content-length", "0")
+    return int(length) if _REQUEST.fullmatch(lines[0]) and _LENGTH.fullmatch(length) else None
+
+
+async def _respond(process: Process, stream: TcpStream, lines: list[str], *, is_last: bool) -> None:
+    status, body = _build_response(process, stream, lines)
+    shown = b"" if lines[0].startswith("HEAD ") else body
+    date = formatdate(process.clock.wall(), usegmt=True)
+    answer = (
+        f"HTTP/1.1 {status}\r\nServer: shoal\r\nDate: {date}\r\nContent-Type: text/plain\r\n"
+        f"Content-Length: {len(body)}\r\nConnection: {'close' if is_last else 'keep-alive'}\r\n\r\n"
+    )
+    await stream.write(answer.encode() + shown)
+    if is_last:
+        stream.finish()
+    timestamp = datetime.fromtimestamp(process.clock.wall(), UTC)
+    process.stdout.write(
+        f'{stream.remote[0]} - - [{timestamp:%d/%b/%Y:%H:%M:%S} +0000] "{ascii(lines[0])[1:-1]}" '
+        f"{status[:3]} {len(shown)}\n"
+    )
 
 
 def _build_response(process: Process, stream: TcpStream, lines: list[str]) -> tuple[str, bytes]:

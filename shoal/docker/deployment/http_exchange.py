@@ -48,8 +48,7 @@ def format_request(request: HttpRequest, *, keeps_connection: bool = False) -> s
         target += f"?{url.query}"
     target = quote(target, safe="%/?:@!$&'()*+,;=")
     lines = [f"{request.effective_method} {target} HTTP/1.1", f"Host: {url.netloc}"]
-    if not keeps_connection:
-        lines.append("Connection: close")
+    lines.append(f"Connection: {'keep-alive' if keeps_connection else 'close'}")
     if body:
         is_json = body.lstrip().startswith(("{", "["))
         lines.append(f"Content-Type: application/{'json' if is_json else 'x-www-form-urlencoded'}")

@@ -227,3 +227,17 @@ def test_wget_reads_the_whole_body_whenever_it_arrives(
         stream.close()
 
     with_nginx(scenario)
+
+
+def test_a_connection_is_kept_for_a_client_that_asks_for_that() -> None:
+    async def scenario(world: World, client: Sandbox, address: str) -> None:
+        kept = "POST / HTTP/1.1\r\nconnection: Keep-Alive\r\n"
+        body = f"{GET}{'x' * 100_000}"
+        requests = [f"{kept}\r\n", f"{kept}Content-Length: {len(body)}\r\n\r\n{body}", GET, GET]
+        said = await ask(client, address, "".join(requests))
+        assert re.findall(r"\r\nConnection: (\S+)", said) == ["keep-alive", "keep-alive", "close"]
+        assert len((await log_of(world, "node-1", "web")).splitlines()) == 3
+        for unclear in ("Transfer-Encoding: chunked", "Content-Length: -1"):
+            assert "Connection: close" in await ask(client, address, f"{kept}{unclear}\r\n\r\n")
+
+    with_nginx(scenario)
