@@ -5,6 +5,7 @@ import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any
 
 from shoal.node.model.times import parse_duration
@@ -62,7 +63,7 @@ class Grid:
                 raise ValueError(
                     f'the scenario varies no "{name}"{suggest_alternative(name, [*self.values])}'
                 )
-            if reason := _problem_of_values(name, values):
+            if reason := _problem_of_values(name, tuple(values)):
                 raise ValueError(reason)
         return Grid({name: tuple(chosen.get(name, values)) for name, values in self.values.items()})
 
@@ -121,7 +122,7 @@ def grid_problems(parsed: Any) -> Iterator[Problem]:
         elif name not in used and not parsed.get("compose"):
             reason = f'nothing uses {name}: write "${{{name}}}" in place of a value'
         else:
-            reason = _problem_of_values(name, [_as_text(value) for value in values])
+            reason = _problem_of_values(name, tuple(map(_as_text, values)))
         if reason:
             yield (KEY, name), reason
 
@@ -135,7 +136,8 @@ def _figure_names(parsed: dict[str, Any]) -> Iterator[object]:
             yield from figures
 
 
-def _problem_of_values(name: str, values: Sequence[str]) -> str:
+@lru_cache(NAMES_MAX)  # each point is read with all values
+def _problem_of_values(name: str, values: tuple[str, ...]) -> str:
     if not values or not all(values):
         return f"{name} lacks a value: write a list, as in [1, 2, 5]"
     if any(secret_texts(name, value, Source.AMBIENT, is_ordinary_phrase) for value in values):

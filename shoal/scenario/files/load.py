@@ -7,8 +7,9 @@ YAML is allowed: no tags, and no aliases that make a small file huge.
 import itertools
 import re
 from collections.abc import Callable, Iterable, Iterator
+from copy import deepcopy
 from difflib import get_close_matches
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -114,7 +115,14 @@ def read_file(
 
 def parse_scenario_file(path: Path) -> tuple[Any, Positions]:
     """Parse the YAML of a scenario file, and keep the varied values as written. Raises ScenarioError."""
-    return parse_yaml(read_text(path), str(path), verbatim=("variables", VARY))
+    value, positions = _parse_shared(read_text(path), str(path))
+    return deepcopy(value), dict(positions)
+
+
+@lru_cache(1)
+def _parse_shared(text: str, name: str) -> tuple[Any, Positions]:
+    """Parse a text only once. A file is read for its grid, and again for each point. Change no result."""
+    return parse_yaml(text, name, verbatim=("variables", VARY))
 
 
 def _scenario_from_file(
