@@ -10,6 +10,7 @@ import re
 import traceback
 from types import FrameType
 
+from shoal.judge.by_model.terms import ModelVerdict
 from shoal.judge.verdict import Decision, Undecided, Verdict
 
 _INTERMEDIATE_VALUE = re.compile(r"@py_assert(\d+)")
@@ -28,7 +29,12 @@ def is_undecided(error: BaseException | None) -> bool:
 
 
 def _is_undecided_verdict(value: object) -> bool:
-    return isinstance(value, Verdict) and value.decision is Decision.UNDECIDED
+    return _decision_of(value) is Decision.UNDECIDED
+
+
+def _decision_of(value: object) -> Decision | None:
+    verdict = value.verdict if isinstance(value, ModelVerdict) else value
+    return verdict.decision if isinstance(verdict, Verdict) else None
 
 
 def _false_values(frame: FrameType, line: int) -> list[object]:
@@ -57,7 +63,7 @@ def _unpassed_items(items: object) -> list[object]:
     """Return the items of a list or tuple that are not passed verdicts. A generator is used up by now."""
     if not isinstance(items, list | tuple):
         return []
-    return [item for item in items if not (isinstance(item, Verdict) and item.decision is Decision.RIGHT)]
+    return [item for item in items if _decision_of(item) is not Decision.RIGHT]
 
 
 def _asserted_expression(frame: FrameType, line: int) -> ast.expr | None:

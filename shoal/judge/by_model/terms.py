@@ -71,6 +71,14 @@ class ModelVerdict(NamedTuple):
     """The first finding of each check, in one line."""
     figures: Mapping[str, str] = {}
 
+    def __bool__(self) -> bool:
+        return bool(self.verdict)  # as a tuple, it would pass every `assert`
+
+    def require(self) -> None:
+        """Raise AssertionError if the history is wrong, and Undecided if that cannot be told."""
+        __tracebackhide__ = True
+        self.verdict.require()
+
 
 class WorkloadModelJudge(NamedTuple):
     """The functions and properties with which the histories of one model, such as "set", are judged."""
