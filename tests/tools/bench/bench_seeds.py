@@ -6,6 +6,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
+from tests.tools.bench import bench_growth
 from tests.tools.bench.figures import COST_MAX, Benchmark, Row, Section, Ways
 from tests.tools.bench.versions import RELEASE, both
 
@@ -85,5 +86,6 @@ hosts, and so are the better guide to a long search.
             ),
             shares_core=True,
         ),
+        bench_growth.BENCHMARK,
     ),
 )
