@@ -14,7 +14,7 @@ class LatenessMeter:
     """Sums the delays that a node imposes, and the lateness of its deliveries. Times are in seconds."""
 
     def __init__(self) -> None:
-        self._delivered = 0
+        self._delivered = self._lost = 0
         self._delay_s = self._late_s = 0.0
         self._marks: deque[tuple[float, DelayTotals]] = deque(maxlen=RECENT_S + 1)
         """The totals before the first packet of each busy second."""
@@ -44,6 +44,7 @@ class LatenessMeter:
         self._delay_s += totals.delay_s
         self._delivered += totals.delivered
         self._late_s += totals.late_s
+        self._lost += totals.lost
 
     def _mark(self, now: float) -> None:
         self._marks.append((now, self._sums()))
@@ -56,7 +57,9 @@ class LatenessMeter:
         return self._sums()
 
     def _sums(self) -> DelayTotals:
-        return DelayTotals(delay_s=self._delay_s, delivered=self._delivered, late_s=self._late_s)
+        return DelayTotals(
+            delay_s=self._delay_s, delivered=self._delivered, late_s=self._late_s, lost=self._lost
+        )
 
     def recent_totals(self, now: float) -> DelayTotals:
         """Return the sums of the last RECENT_S seconds."""

@@ -31,12 +31,15 @@ class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
     delivered: int = 0
     late_s: float = 0.0
     """The sum of the times by which the deliveries came after the end of their delays."""
+    lost: int = 0
+    """The packets that Shoal has lost because the delay line of the fast path had no room."""
 
     def __add__(self, other: DelayTotals) -> DelayTotals:
         return DelayTotals(
             delay_s=self.delay_s + other.delay_s,
             delivered=self.delivered + other.delivered,
             late_s=self.late_s + other.late_s,
+            lost=self.lost + other.lost,
         )
 
     def __sub__(self, earlier: DelayTotals) -> DelayTotals:
@@ -44,6 +47,7 @@ class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
             delay_s=self.delay_s - earlier.delay_s,
             delivered=self.delivered - earlier.delivered,
             late_s=self.late_s - earlier.late_s,
+            lost=self.lost - earlier.lost,
         )
 
     @property
@@ -56,14 +60,16 @@ class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_late(self) -> bool:
-        """Whether the deliveries were so late that a user's figures differ from the delays that she set."""
+        """Whether packets were so late, or even lost, that a user's figures differ from what she set."""
         noticeable_s = max(NOTICEABLE_S, NOTICEABLE_FRACTION * self.mean_delay_s)
-        return self.delivered >= SAMPLE_MIN and self.mean_late_s > noticeable_s
+        return self.lost > 0 or (self.delivered >= SAMPLE_MIN and self.mean_late_s > noticeable_s)
 
     def describe_lateness(self) -> str:
         """Return a sentence without a full stop that gives the amount of lateness; "" if it is too small."""
         if not self.is_late:
             return ""
+        if self.lost:
+            return f"Shoal could not keep up: it has lost {self.lost:,} packets that it should have delayed"
         return (
             f"Shoal could not keep up: {self.delivered:,} delayed packets arrived "
             f"{1000 * self.mean_late_s:.1f} ms late on average, on top of a mean delay of "

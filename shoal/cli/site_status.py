@@ -29,6 +29,7 @@ def sites_json(topology: Topology | None, statuses: Iterable[NodeStatus]) -> dic
         "packets": delays.delivered,
         "mean_delay_s": round(delays.mean_delay_s, 6),
         "mean_late_s": round(delays.mean_late_s, 6),
+        "lost": delays.lost,
         "message": delays.describe_lateness(),
     }
     if topology is None:

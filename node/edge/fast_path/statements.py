@@ -18,6 +18,7 @@ from ...chaos.fast_path_policy import FastPathPolicy
 from ...chaos.kernel_effects import KernelCounts
 from ...chaos.translations import LocatedTranslation, RouterSide
 from ...model.address import parse_ip
+from ...model.delays import DelayTotals
 from ...stack.translation.flow import End
 from ..veth.wire import VethFrameRelay
 from .delays.cells import CellTable
@@ -158,7 +159,7 @@ class ForwardingRequestBuilder:
     def read_delay_line_counts(self) -> None:
         """Pass what the delay line has counted on to the node's faults and links."""
         delays = self._cells.pass_counts_on()
-        if delays.delivered:
+        if delays != DelayTotals():
             self._policy.record_kernel_delays(delays)
 
     def apply_response(self, response: dict[str, Any]) -> None:

@@ -98,14 +98,16 @@ class LinkTraffic(_message.Message):
     def __init__(self, source: _Optional[str] = ..., destination: _Optional[str] = ..., packets: _Optional[int] = ..., bytes: _Optional[int] = ..., drops: _Optional[int] = ...) -> None: ...
 
 class DelayTotals(_message.Message):
-    __slots__ = ("delay_s", "delivered", "late_s")
+    __slots__ = ("delay_s", "delivered", "late_s", "lost")
     DELAY_S_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     LATE_S_FIELD_NUMBER: _ClassVar[int]
+    LOST_FIELD_NUMBER: _ClassVar[int]
     delay_s: float
     delivered: int
     late_s: float
-    def __init__(self, delay_s: _Optional[float] = ..., delivered: _Optional[int] = ..., late_s: _Optional[float] = ...) -> None: ...
+    lost: int
+    def __init__(self, delay_s: _Optional[float] = ..., delivered: _Optional[int] = ..., late_s: _Optional[float] = ..., lost: _Optional[int] = ...) -> None: ...
 
 class OpenPort(_message.Message):
     __slots__ = ("container", "protocol", "address", "number")

@@ -45,7 +45,9 @@ def distortions_of_traffic(
     median_s, span = percentile_of(requests.took_s, 50), Period(*requests.span)
     tolerated_s = NOTICEABLE_FRACTION * median_s
     # Nothing tells which packet or work belongs to which request, so the requests are charged with all.
-    if own.packets.is_late and own.packets.late_s / request_count > tolerated_s:
+    if own.packets.lost:
+        yield Distortion(own.packets.describe_lateness())
+    elif own.packets.is_late and own.packets.late_s / request_count > tolerated_s:
         late_s = lateness_of_request_s(own.packets, median_s, request_count)
         yield Distortion(own.packets.describe_lateness(), late_s)
     if busy := _strained_periods(own.busy, [span]):

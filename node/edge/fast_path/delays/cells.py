@@ -109,7 +109,10 @@ class CellTable:
                 int, more[Field.MATCHED : Field.DELAY_S]
             )
             account.add(KernelCounts(matched, matched, dropped, arrived, arrived_bytes))
-            delays += DelayTotals(delay_s=more[Field.DELAY_S], delivered=delivered, late_s=more[Field.LATE_S])
-            self._counters.count_fast_path_drops(DropReason.DELAY_LINE_FULL, int(more[Field.OVERFLOWED]))
+            lost = int(more[Field.OVERFLOWED])
+            delays += DelayTotals(
+                delay_s=more[Field.DELAY_S], delivered=delivered, late_s=more[Field.LATE_S], lost=lost
+            )
+            self._counters.count_fast_path_drops(DropReason.DELAY_LINE_FULL, lost)
             self._counters.count_fast_path_drops(DropReason.PORT_DOWN, int(more[Field.ORPHANED]))
         return delays

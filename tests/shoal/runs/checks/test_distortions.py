@@ -48,6 +48,7 @@ def pings(took_s, own=OwnDelays(), waits_s=(), unsent=0, limit_s=0.9):  # noqa: 
     ("facts", "text"),
     [
         ({"took_s": 0.2, "own": late(0.005, 0.095)}, "arrived 95.0 ms late"),
+        ({"took_s": 0.2, "own": OwnDelays(DelayTotals(delivered=200, lost=3))}, "it has lost 3 packets"),
         ({"took_s": 0.01, "waits_s": [0.004] * 100}, "raised p50 from 10 ms to 14 ms"),
         ({"took_s": 0.01, "waits_s": [0.3] * 5}, "raised p99 from 10 ms to 310 ms"),
         ({"took_s": 0.01, "unsent": 25}, "did not send 25 of 125"),
