@@ -118,7 +118,7 @@ class StallTolerantLeaseStore(StoreWrapper):
     ) -> None:
         super().__init__(inner)
         self._endpoints, self._folder, self._is_supervised = endpoints, folder, is_supervised
-        self._pause_s = min(pause_s, lease_ttl_margin_s() / 4)  # most of the margin is left for stalls
+        self._pause_s = min(pause_s, lease_ttl_margin_s() / 2)  # the rest of the margin is for stalls
         self._held: dict[int, _LeaseRenewalState] = {}
         self._tasks = TaskScope(report_unexpected_exception)
 
