@@ -438,7 +438,8 @@ class Agent:
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")
         self.tasks.start(follow_cut_peers(self.faults, self.peers, self.deps.clock), "cut peers")
-        if (probes := self.membership.probes).rests:
+        probes = self.membership.probes
+        if probes.rests or self.deps.new_runtime is not None:  # a live node may have peers that rest
             notifier = CutNotifier(self.faults, self.swarm_cache, probes, self.deps.control, self.deps.clock)
             self.tasks.start(notifier.notify_cut_peers(), "notices of cuts")
         self.tasks.start(self.plugin_discovery.activate_and_notify_plugins(), "plugins")

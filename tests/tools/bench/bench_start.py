@@ -14,7 +14,7 @@ import aiohttp
 
 from tests.support.raw_engine import RawEngineClient
 from tests.support.waiting import wait_until
-from tests.tools.bench import bench_commands, bench_latency, cpu
+from tests.tools.bench import bench_commands, bench_idle, bench_latency, cpu
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Figures, Row, Section, Ways
 from tests.tools.bench.networks import Cluster, cluster, output, require
 from tests.tools.bench.versions import Version, both
@@ -224,6 +224,7 @@ These benchmarks run on live clusters.
             ),
         ),
         bench_commands.BENCHMARK,
+        bench_idle.BENCHMARK,
         *bench_latency.BENCHMARKS,
     ),
 )

@@ -15,7 +15,7 @@ from shoal.system.machine.xdg import cache_home
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
-RELEASE_VERSION, RELEASE_COMMIT = "0.7.0", "aa1a7e42"
+RELEASE_VERSION, RELEASE_COMMIT = "0.8.0", "2cfe2c9f4"
 PACKAGES = "shoal", "node", "kvstore"
 HERE = Path(__file__).resolve().parent
 CACHE = cache_home() / "shoal-bench"

@@ -1,6 +1,6 @@
 """Runs users and faults against one cluster, for some minutes. Exit code 1 if something was found.
 
-python -m tests.tools.nemesis [--seconds 300] [--seed 1] [--nodes 5] [--simulated] [--log FILE]
+python -m tests.tools.nemesis [--seconds 300] [--seed 1] [--nodes 5] [--users 6] [--simulated] [--log FILE]
 """
 
 import argparse
@@ -18,6 +18,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=300.0)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--nodes", type=int, default=5)
+    parser.add_argument("--users", type=int, default=6, help="the clients that send requests")
     parser.add_argument("--simulated", action="store_true", help="on virtual time, where a seed tells all")
     parser.add_argument(
         "--log",
@@ -26,7 +27,7 @@ def main() -> int:
         help="who did what, a line each; the nodes' own logs lie beside it if something was found",
     )
     options = parser.parse_args()
-    plan = StressPlan(options.seconds)
+    plan = StressPlan(options.seconds, options.users)
     with options.log.open("w", buffering=1) as lines:
 
         def emit(line: str) -> None:
@@ -40,6 +41,8 @@ def main() -> int:
             history = asyncio.run(
                 live(options.seed, options.nodes, plan, emit, options.log.with_suffix(".logs"))
             )
+    for line in history.memory:
+        print(line)
     users, nemeses = history.counts["user"], history.counts["nemesis"]
     print(f"{users} requests, {nemeses} faults and their ends: {len(history.found)} problems ({options.log})")
     return 1 if history.found else 0

@@ -16,6 +16,8 @@ class History:
     emit: Callable[[str], object] = lambda line: None
     counts: Counter[str] = field(default_factory=Counter)
     found: list[str] = field(default_factory=list)
+    memory: list[str] = field(default_factory=list)
+    """The lines of the report on a live cluster's memory."""
 
     def add(self, who: str, what: str) -> None:
         """Record an action and its result."""

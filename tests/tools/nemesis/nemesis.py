@@ -9,6 +9,7 @@ from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.errors import NodeError, Unavailable
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import (
+    BandwidthStep,
     ClockSkewStep,
     CorruptStep,
     DelayStep,
@@ -34,12 +35,19 @@ from shoal.testbed.interface import Testbed
 from tests.tools.nemesis.history import Absences, History
 
 LASTS_S = (1, 3, 8, 15)
+DELAYS_S = (0.001, 0.005, 0.05)
 AWAY_S = (0.0, 0.5, 2.0, 6.0)
 """How long a node is down or frozen. The lease is 3 s, so the others notice only the longer times."""
 PAUSE_S = 0.5, 4.0
 AWAY_MAX = 2
 MEMBERS = 3
-"""The members of the store in a live cluster."""
+"""The members of the store in a live cluster. The first is never lost."""
+
+
+def spared_nodes(testbed: Testbed) -> list[str]:
+    """Return the nodes that are never killed, so that a leak of memory can add up in them."""
+    names = testbed.node_names()
+    return [] if testbed.world == "simulated" else [names[0], names[-1]]
 
 
 class Nemesis:
@@ -72,7 +80,7 @@ class Nemesis:
             await self._testbed.sleep_until(self._testbed.now() + self._rng.uniform(*PAUSE_S))
 
     async def _kill(self) -> None:
-        if (node := self._victim()) is not None:
+        if (node := self._victim(spared_nodes(self._testbed))) is not None:
             self._history.add(self.name, f"kills {node}")
             await self._testbed.kill_node(node)
             await self._testbed.sleep_until(self._testbed.now() + self._rng.choice(AWAY_S))
@@ -87,10 +95,12 @@ class Nemesis:
             await self._testbed.resume_node(node)
             self._back(node)
 
-    def _victim(self) -> str | None:
+    def _victim(self, spared: Sequence[str] = ()) -> str | None:
         """Choose a node to take down, if not too many are down already."""
         there = [node for node in self._testbed.node_names() if node not in self._absences.away]
         if len(self._absences.away) >= AWAY_MAX or len(there) < 2:
+            return None
+        if not (there := [node for node in there if node not in spared]):
             return None
         node = self._rng.choice(there)
         self._absences.begin(node)
@@ -113,7 +123,7 @@ class Nemesis:
     async def _lose_member(self) -> None:
         if self._testbed.world == "simulated":
             return await self._fault()  # its store has no members
-        member, lasts = self._rng.randint(1, MEMBERS), float(self._rng.choice(LASTS_S))
+        member, lasts = self._rng.randint(2, MEMBERS), float(self._rng.choice(LASTS_S))
         self._history.add(self.name, f"store member {member} is lost for {lasts:g} s")
         return await self._testbed.lose_store_member(member, lasts)
 
@@ -134,6 +144,9 @@ def fault(rng: random.Random, nodes: Sequence[str], identity: str) -> FaultStep:
         PartitionStep(at=0, lasts=1, groups=groups, flows=Flows.ESTABLISHED),
         LossStep(at=0, lasts=1, on=on, rate=0.2),
         DelayStep(at=0, lasts=1, on=on, delay=0.1),
+        *(DelayStep(at=0, lasts=1, delay=rng.choice(DELAYS_S), planes=(Plane.DATA,)) for _ in range(3)),
+        DelayStep(at=0, lasts=1, on=on, delay=0.02, jitter=0.01),
+        BandwidthStep(at=0, lasts=1, on=on, bits_per_second=10e6),
         ReorderStep(at=0, lasts=1, on=on, rate=0.2),
         DuplicateStep(at=0, lasts=1, on=on, rate=0.2),
         CorruptStep(at=0, lasts=1, on=on, rate=0.05),

@@ -5,6 +5,7 @@ networks --> users, nemesis, invariants all the time --> heal --> everybody reac
 """
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from shoal.docker import api
@@ -43,8 +44,10 @@ class StressPlan:
     """The time in which a living node must answer. Some requests are several changes of up to 4 s each."""
 
 
-async def run_stress(testbed: Testbed, history: History, seed: int, plan: StressPlan) -> None:
-    """Run the stress test. All problems are recorded in the history."""
+async def run_stress(
+    testbed: Testbed, history: History, seed: int, plan: StressPlan, *watchers: Callable[[], Awaitable[None]]
+) -> None:
+    """Run the stress test, with ``watchers`` beside the users. All problems are recorded in the history."""
     before = await _keys(testbed)
     body = {"Driver": "overlay", "Attachable": True}
     for number in range(4):
@@ -62,7 +65,8 @@ async def run_stress(testbed: Testbed, history: History, seed: int, plan: Stress
             User(f"user-{n}", testbed, history, absences, seed, plan.promised_s) for n in range(plan.users)
         ]
         nemeses = [Nemesis(f"nemesis-{n}", testbed, history, absences, seed) for n in range(plan.nemeses)]
-        await asyncio.gather(*(each.work(plan.lasts_s) for each in (*users, *nemeses)))
+        working = [each.work(plan.lasts_s) for each in (*users, *nemeses)]
+        await asyncio.gather(*working, *(watch() for watch in watchers))
         await testbed.end_faults()
         history.add("peace", "everything is healed")
         await _reach(testbed, history)

@@ -178,12 +178,13 @@ class User(Client):
             await self._ask(node, "DELETE", f"/services/{self.rng.choice(services)['ID']}")
 
     async def _ping(self, node: str) -> None:
-        """Ping a container of another user, which may not exist."""
-        if containers := await self._containers(node):
-            source, target = self.rng.choice(containers), f"user-{self.rng.randrange(4)}-1"
+        """Ping a container of any node. Only packets after the first can take the fast path."""
+        targets = await self._containers(self.rng.choice(self.testbed.node_names()))
+        if targets and (containers := await self._containers(node)):
+            source, target = self.rng.choice(containers), self.rng.choice(targets)
             began = self.testbed.now(), timeouts.now()
             outcome = await self.testbed.exec_in_container(
-                node, source, ("ping", "-c", "1", "-W", "1", target)
+                node, source, ("ping", "-c", "5", "-i", "0.1", "-W", "1", target)
             )
             self._check(node, f"exec {source} ping {target}", began, outcome)
 

@@ -11,7 +11,8 @@ from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.simulator import loop
 from shoal.engines.simulator.testbed import open_simulation
 from tests.tools.nemesis.history import History
-from tests.tools.nemesis.nemesis import MEMBERS
+from tests.tools.nemesis.memory import MemorySamples
+from tests.tools.nemesis.nemesis import MEMBERS, spared_nodes
 from tests.tools.nemesis.stress import StressPlan, run_stress
 
 BUG = "node.bug"
@@ -50,13 +51,18 @@ async def live(
     """
     name = f"nemesis-{os.getpid()}"
     cluster = lifecycle.start(
-        ClusterOptions(name=name, nodes=nodes, etcd_members=MEMBERS, temporary=True, broker=""),
+        ClusterOptions(name=name, nodes=nodes, etcd_members=MEMBERS, temporary=True),
         lambda _: None,
     )
     try:
         async with LiveTestbed(name) as testbed:
-            history = History(testbed.now, emit)
-            await run_stress(testbed, history, seed, plan)
+            history, samples = History(testbed.now, emit), MemorySamples()
+            await run_stress(
+                testbed, history, seed, plan, lambda: samples.sample_until(name, plan.lasts_s, testbed.now)
+            )
+            history.memory, grows = samples.describe(plan.lasts_s, [*spared_nodes(testbed), "etcd 1"])
+            if grows:
+                history.find(history.memory[-1])
         for log in cluster.directory.rglob("*.log*"):
             for line in log.read_text(errors="replace").splitlines():
                 if BUG in line:
