@@ -3,7 +3,7 @@
     sender --> lo --+-- the port is in the set `open` ----------------------------> receiver
                     '-- else --> eth0 --> the node, and its LAN --> eth0 --> lo --> receiver
 
-The relay marks its sockets, and a server's socket inherits the mark of its SYN. So no connection is tracked,
+The relay marks its sockets, and a server's socket inherits the mark of its SYN. So the rules keep no state,
 and each packet can take either way. node/real_machine/loopback.py has the node's part.
 """
 
@@ -21,6 +21,15 @@ _SETTINGS = {
     "ipv4/conf/lo/route_localnet": "1",
     "ipv4/conf/lo/accept_local": "1",
 }
+_UNTRACKED = f"""
+table ip {MACHINE_TABLE} {{
+  chain untracked {{
+    type filter hook output priority -450;
+    meta mark {RELAY_MARK} notrack
+  }}
+}}
+"""
+"""Spares each packet the conntrack that the name server's rules turn on. A user's firewall may need it."""
 
 
 def install(secret_mac: str, *, is_final: bool) -> None:
@@ -33,6 +42,9 @@ def install(secret_mac: str, *, is_final: bool) -> None:
     rules = f"""
 add table {table}
 delete table {table}
+add table ip {MACHINE_TABLE}
+delete table ip {MACHINE_TABLE}
+{"" if is_final else _UNTRACKED}
 table {table} {{
   {"flags owner;" if is_final else ""}
   set {OPEN_PORTS} {{ type inet_service; }}

@@ -18,7 +18,7 @@ from ...host_kernel import netlink_messages as netlink
 from ...host_kernel.netlink_messages import NetlinkSocket, parse_attributes
 from .commands import nft_map_update_commands
 from .nat import PORT_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
-from .ways import FastPathEntry, OpenedPort
+from .ways import SERVERS_MAX, FastPathEntry, OpenedPort
 
 TABLE = "netdev shoal"
 RECENT_S = 5
@@ -28,8 +28,9 @@ RECORDS_MAX = 1 << 18
 _DEFAULT_TIMEOUT_S = 1
 """Only the default of the map. Each record brings the timeout of its port."""
 SETS = f"""
-add map {TABLE} ports {{ type iface_index . ipv4_addr . inet_service : verdict; }}
-add map {TABLE} servers {{ type iface_index . ipv4_addr . inet_service . ipv4_addr : verdict; }}
+add map {TABLE} ports {{ type iface_index . ipv4_addr . inet_service : verdict; size {SERVERS_MAX}; }}
+add map {TABLE} servers {{ type iface_index . ipv4_addr . inet_service . ipv4_addr : verdict; \
+size {SERVERS_MAX}; }}
 add map {TABLE} opened {{ type iface_index . inet_service . inet_service : mark; \
 flags dynamic, timeout; size {RECORDS_MAX}; timeout {_DEFAULT_TIMEOUT_S}s; }}
 """

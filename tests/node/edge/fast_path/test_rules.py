@@ -128,3 +128,28 @@ for *flow, idle_s in sorted(rules.recent_flows.read()):
         "17 fd00::1 fd00::2 53 54",
         "132 10.0.0.1 10.0.0.2 0 0",
     ]
+
+
+def test_receivers_with_the_same_address_get_their_own_packets_and_counts() -> None:
+    script = """
+from shoal.node.model.address import parse_ip
+from shoal.node.wire.ipv4 import Packet
+
+run_ip_batch(["link add twin up type veth peer name twin-peer", "link set twin-peer up"])
+twin = socket.if_nametoindex("twin")
+flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in (5000, 5001, 5002)]
+rules = ForwardingRuleManager()
+rules.replace_entries({}, {flow: way._replace(to=to) for flow, to in zip(flows, (task, twin, task))})
+for port, receiver in (5000, "task-peer"), (5001, "twin-peer"):
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
+        packets.bind((receiver, 0x800))
+        packets.settimeout(60)
+        segment = port.to_bytes(2) + bytes.fromhex("0050 00000001 00000001 5010 ffff 0000 0000")
+        packet = Packet(parse_ip("10.0.1.7"), parse_ip("10.0.1.2"), 6, segment).emit()
+        packets.sendto(bytes([2] * 12) + bytes([8, 0]) + packet, ("client-peer", 0))
+        frame = packets.recv(99)
+        print(socket.inet_ntoa(frame[30:34]), int.from_bytes(frame[34:36]))
+first, second = rules.idle_times.read(), rules.idle_times.read()
+print(*sorted(flow.split()[-3] for flow in first if second[flow] > first[flow] == 0))
+"""
+    assert in_namespaces(script) == ["10.0.1.3 5000", "10.0.1.3 5001", "5000 5001"]
