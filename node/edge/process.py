@@ -41,6 +41,7 @@ from .cluster_start import wait_for_members, wait_until_closed
 from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.server import RpcServer
 from .grpc_services import make_operator_services
+from .heap_trimming import HeapTrimmer
 from .held_leases import open_store
 from .http.compose_builds import InlineDockerfileGuard
 from .http.engine_server import Application, HttpServer
@@ -229,7 +230,7 @@ async def _start_node_components(
     listeners.make_forwarder = forwarders.make_forwarder
     agent.machine.firewall.translator.offloads.on_change = forwarders.join_fast_path
     parts.push_async_callback(forwarders.close)
-    _follow_neighbors(agent, supervision)
+    _adapt_to_cluster(agent, supervision)
     _connect_measurements(agent, underlay)
     parts.push_async_callback(telemetry.close)
     reports = parts.enter_context(
@@ -386,6 +387,11 @@ def _make_rng(config: NodeConfig, revision: int) -> random.Random:
         return random.Random()
     seed = f"{config.seed}/{config.name}"
     return random.Random(seed if revision == FIRST_REVISION else f"{seed}/{revision}")
+
+
+def _adapt_to_cluster(agent: Agent, supervision: SupervisorOptions) -> None:
+    agent.swarm_cache.listeners.append(HeapTrimmer().on_changes)
+    _follow_neighbors(agent, supervision)
 
 
 def _follow_neighbors(agent: Agent, supervision: SupervisorOptions) -> None:

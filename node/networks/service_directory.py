@@ -9,7 +9,6 @@ task.
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from sys import intern
 from typing import NamedTuple
 
 from ..dns.zones import DnsZoneRegistry
@@ -20,6 +19,7 @@ from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord
 from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..stack.translation.back_ends import BalancerBackendPool
+from ..state.shared_parts import shared_text
 from ..state.store_cache import StoreCache
 from ..state.view import View
 
@@ -97,7 +97,9 @@ class ServiceDiscoveryUpdater:
         names = task.service_name, *(alias for attachment in attached for alias in attachment.aliases)
         if not is_stopping:
             means_tasks = () if address else names
-            self._zones.add_endpoint(endpoint, (*(intern(f"tasks.{name}") for name in names), *means_tasks))
+            self._zones.add_endpoint(
+                endpoint, (*(shared_text(f"tasks.{name}") for name in names), *means_tasks)
+            )
         if address:
             self._zones.add_service(endpoint, names, address)
 

@@ -3,7 +3,7 @@
 The figures are for a host with a small container. What the user's programs need is not known beforehand.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from shoal.cluster.errors import ClusterError
@@ -19,16 +19,19 @@ class Need(NamedTuple):
 
     shared: int
     per_host: int
-    describe: Callable[[int], str]
+    what: str
+    unit: str = ""
+    unit_size: int = 1
+
+    def format(self, amount: int) -> str:
+        """Return an amount with its unit."""
+        return f"{max(0, amount) // self.unit_size:,}{self.unit}"
 
 
-MEMORY = Need(150 * MIB, 20 * MIB, lambda size: f"{size // MIB:,} MiB of memory")
-THREADS = Need(30, 16, lambda count: f"{count:,} processes and threads")
-OPEN_FILES = Need(100, 3, lambda count: f"{count:,} open files in one process")
-NAMESPACES = {
-    "mnt": Need(1, 2, lambda count: f"{count:,} mount namespaces"),
-    "net": Need(1, 2, lambda count: f"{count:,} network namespaces"),
-}
+MEMORY = Need(150 * MIB, 20 * MIB, "of memory", " MiB", MIB)
+THREADS = Need(30, 13, "processes and threads")
+OPEN_FILES = Need(100, 3, "open files in one process")
+NAMESPACES = {"mnt": Need(1, 2, "mount namespaces"), "net": Need(1, 2, "network namespaces")}
 
 
 def check_machine_has_room(hosts: int, *, running: int = 0, least: int = 1) -> None:
@@ -51,9 +54,10 @@ def check_machine_has_room(hosts: int, *, running: int = 0, least: int = 1) -> N
         f"this machine has no room for {hosts} {'host' if hosts == 1 else 'hosts'}. Nothing was started."
     ]
     for _, need, needed, counted, headroom in shortages:
+        subject = "The new hosts need" if counted else "The cluster needs"
         lines.append(
-            f"  {'The new hosts need' if counted else 'The cluster needs'} about {need.describe(needed)}, "
-            f"but {headroom.limit} leaves {need.describe(max(0, headroom.free))}: {headroom.remedy}."
+            f"  {subject} about {need.format(needed)} {need.what}, "
+            f"but {headroom.limit} leaves {need.format(headroom.free)}: {headroom.remedy}."
         )
     if (fitting := shortages[0][0]) >= max(least, running + 1):
         lines.append(f"  Or use at most {fitting} {'host' if fitting == 1 else 'hosts'}.")

@@ -348,6 +348,12 @@ def make_malloc_keep_freed_memory() -> None:
         _libc.mallopt(_M_MMAP_THRESHOLD, 1 << 20)
 
 
+def return_freed_memory() -> None:
+    """Have malloc give its free pages back to the kernel (malloc_trim(3))."""
+    if hasattr(_libc, "malloc_trim"):
+        _libc.malloc_trim(0)
+
+
 def limit_malloc_to_one_arena() -> None:
     """Limit malloc to one arena. Otherwise glibc reserves 64 MiB of address space for each thread."""
     if hasattr(_libc, "mallopt"):

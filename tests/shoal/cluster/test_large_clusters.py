@@ -46,10 +46,10 @@ def group(tmp_path: Path, monkeypatch) -> Path:
     [
         (
             {"memory.max": 900 << 20, "memory.stat": f"anon {100 << 20}"},
-            "memory.max leaves 800 MiB of memory",
+            "memory.max leaves 800 MiB",
         ),
-        ({"memory.limit_in_bytes": 700 << 20}, "memory.limit_in_bytes leaves 700 MiB of memory"),
-        ({"pids.max": 512, "pids.current": 12}, "pids.max leaves 500 processes and threads"),
+        ({"memory.limit_in_bytes": 700 << 20}, "memory.limit_in_bytes leaves 700 MiB"),
+        ({"pids.max": 512, "pids.current": 12}, "pids.max leaves 500: raise"),
     ],
 )
 def test_the_advised_number_of_hosts_is_the_greatest_that_fits(group: Path, files: dict, words: str) -> None:
@@ -70,5 +70,5 @@ def test_a_refused_cluster_leaves_nothing(home: Path) -> None:
     command = "ulimit -n 300; exec $0 -m shoal up -d --hosts 250 --name refused"
     done = subprocess.run(["sh", "-c", command, sys.executable], capture_output=True, text=True, check=False)
     assert done.returncode == 1
-    assert '"ulimit -Hn" leaves 300 open files' in done.stderr
+    assert '"ulimit -Hn" leaves 300: raise' in done.stderr
     assert not list(home.glob("refused/*.json"))
