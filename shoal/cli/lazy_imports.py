@@ -18,7 +18,7 @@ HELP_OPTIONS = ("--help", "-h")
 COMPLETION_VARIABLE = "_SHOAL_COMPLETE"
 """The shell sets it when it asks for tab completions."""
 
-LAZY_PACKAGES = frozenset(("shoal", "click", *sys.stdlib_module_names))
+LAZY_PACKAGES = frozenset(("shoal", "click", "msgspec", *sys.stdlib_module_names))
 """The packages whose imports become lazy. Any other library may rely on the side effects of its imports."""
 LAZY_MODULES = ("google.protobuf.descriptor_pool", "google.protobuf.internal.builder")
 """These import all of protobuf's implementation in Python, even where the compiled one is used."""
