@@ -32,13 +32,12 @@ from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...keeper import messages
 from ...metering.meter import FlowMeter
-from ...stack.interface import TrafficCounter
 from ..sockets.link_state import CarrierProbe
 from ..veth.wire import VethFrameRelay
 from .delays.cells import CellTable, map_cells
 from .flow_counts import FastPathFlowReader
 from .heartbeats import PERMISSION_S, HeartbeatResponder
-from .interface_counters import read_interface_counters
+from .interface_counters import advance_counter, read_interface_counters
 from .pairs import ForwardingRequest
 from .process import connect
 from .statements import ForwardingRequestBuilder
@@ -125,19 +124,6 @@ def _receive_greeting(connection: socket.socket) -> tuple[dict[str, Any] | None,
     except TimeoutError:
         raise ConnectionError(NOT_REACHED) from None
     return messages.receive(connection)
-
-
-def _advance_counter(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
-    """Bring an interface's traffic counter up to the totals that the kernel reports.
-
-    Returns the number of packets and bytes added, which the caller counts as fast path traffic. The result
-    may include a few frames that are still queued for the switchboard; later calls then return
-    correspondingly less.
-    """
-    more, more_bytes = max(0, packets - counter.packets), max(0, size - counter.bytes)
-    counter.packets += more
-    counter.bytes += more_bytes
-    return more, more_bytes
 
 
 @dataclass(eq=False, repr=False)
@@ -362,9 +348,9 @@ class FastPathClient:
         for index, end in self._wires.ends.items():
             if (outer := read_interface_counters(self._fast_path.totals, index)) is None:
                 continue
-            out = _advance_counter(end.interface.sent, outer.received, outer.received_bytes)
+            out = advance_counter(end.interface.sent, outer.received, outer.received_bytes)
             self._wires.note_fast_path_traffic(end, out[1])
-            got = _advance_counter(end.interface.received, outer.sent, outer.sent_bytes)
+            got = advance_counter(end.interface.received, outer.sent, outer.sent_bytes)
             self._counters.count_fast_path_frames(*out, got[0])
 
     @property

@@ -9,6 +9,7 @@ import struct
 from typing import NamedTuple
 
 from ...host_kernel import netlink_messages as netlink
+from ...stack.interface import TrafficCounter
 
 _GET_STATS, _LINK_64 = 94, 1
 _REQUEST = struct.Struct("=4xII")
@@ -40,3 +41,16 @@ def read_interface_counters(link: socket.socket, index: int) -> InterfaceCounter
             raise
         return None
     return InterfaceCounters(*_ANSWER.unpack_from(body))
+
+
+def advance_counter(counter: TrafficCounter, packets: int, size: int) -> tuple[int, int]:
+    """Bring an interface's traffic counter up to the totals that the kernel reports.
+
+    Returns the number of packets and bytes added, which the caller counts as fast path traffic. The result
+    may include a few frames that are still queued for the switchboard; later calls then return
+    correspondingly less.
+    """
+    more, more_bytes = max(0, packets - counter.packets), max(0, size - counter.bytes)
+    counter.packets += more
+    counter.bytes += more_bytes
+    return more, more_bytes
