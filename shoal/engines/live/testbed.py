@@ -342,14 +342,8 @@ class LiveTestbed:
     ) -> ContainerOutput:
         if not self._follows:
             return ContainerOutput()
-        return await self._output.read(
-            self._start,
-            self._changes.has_created,
-            others=others,
-            project=self.project,
-            with_lines=with_lines,
-            after=after,
-        )
+        read = partial(self._output.read, self._start, self._changes.has_created, project=self.project)
+        return await read(others=others, with_lines=with_lines, after=after)
 
     async def _call_engine_api_in_thread[Result](self, node: str, ask: Callable[[], Result]) -> Result:
         """Run the blocking Engine API call ``ask`` in a thread. Raises EngineApiError."""
