@@ -15,7 +15,7 @@ from aetcd import rpc
 
 from . import etcd_space
 from .errors import LeaseExpired, StoreError, StoreFull, StoreUnavailable, WriteOutcomeUnknown
-from .etcd_connection import EtcdConnection, EtcdOutOfSpace, EtcdRefused
+from .etcd_connection import PING_S, EtcdConnection, EtcdOutOfSpace, EtcdRefused
 from .etcd_listing import list_prefix
 from .etcd_messages import (
     MATCHES_ALL,
@@ -45,6 +45,7 @@ class EtcdStore:
         credentials: Callable[[], Any] = lambda: None,
         idle_pause_s: float = 0.0,
         watch_rest_s: Callable[[], float] = lambda: 0.0,
+        ping_s: float = PING_S,
     ) -> None:
         """Configure the client without connecting yet. Raises ValueError for invalid endpoints.
 
@@ -53,12 +54,13 @@ class EtcdStore:
         the certificates have changed, and the client opens a new connection.
         ``idle_pause_s`` is the least time between checks that a silent etcd still answers.
         With ``watch_rest_s()``, a busy watch rests so long, and then joins revisions (watch_pacing.py).
+        A connection is closed if etcd answers no ping within ``ping_s``.
         """
         self._target = grpc_target(endpoints)
         self._name = f"etcd at {', '.join(endpoints)}"
         self._timeout_s = call_timeout_s
         self._quiet_s = max(QUIET_S, idle_pause_s)
-        self._credentials = credentials
+        self._credentials, self._ping_s = credentials, ping_s
         self._connection: EtcdConnection | None = None
         self._former_connection: EtcdConnection | None = None
         """The connection before the last change of certificates: watches may still use it."""
@@ -195,7 +197,7 @@ class EtcdStore:
         if self._connection is None or self._connection.credentials is not credentials:
             self._former_connection = self._connection
             self._connection = EtcdConnection(
-                self._target, self._name, self._timeout_s, credentials, self._quiet_s
+                self._target, self._name, self._timeout_s, credentials, self._quiet_s, self._ping_s
             )
         return self._connection
 

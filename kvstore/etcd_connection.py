@@ -20,19 +20,16 @@ from shoal.system.machine import timeouts
 from .errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from .etcd_messages import MATCHES_ALL
 
-PING_MS = round(2000 * timeouts.timeout_scale_factor())
+PING_S = 2.0
+"""How long etcd may take to answer a ping. An attempt to connect may take half as long."""
 
 CHANNEL_OPTIONS = (
     # gRPC must not retry a call by itself: the caller decides that.
     ("grpc.enable_retries", 0),
-    # Reconnect quickly: first backoff, timeout of one attempt, longest backoff.
+    # Reconnect quickly: first backoff, and longest backoff.
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", round(1000 * timeouts.timeout_scale_factor())),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
-    # Close a connection whose other end is frozen or gone without notice.
-    ("grpc.keepalive_timeout_ms", PING_MS),
-    ("grpc.http2.ping_timeout_ms", PING_MS),  # else it is a minute, in spite of the line above
     # Lists come in pages, and watch events in fragments. A limit could only refuse what etcd has accepted.
     ("grpc.max_receive_message_length", -1),
     # Each store has its own connection, straight to etcd.
@@ -79,10 +76,16 @@ class EtcdConnection:
     """
 
     def __init__(
-        self, target: str, name: str, timeout_s: float, credentials: Any = None, quiet_s: float = 1.0
+        self,
+        target: str,
+        name: str,
+        timeout_s: float,
+        credentials: Any = None,
+        quiet_s: float = 1.0,
+        ping_s: float = PING_S,
     ) -> None:
         self.credentials = credentials
-        self._channel = _open_channel(target, credentials, quiet_s)
+        self._channel = _open_channel(target, credentials, quiet_s, ping_s)
         self._name = name
         self._timeout_s = timeout_s
         self._closed = False
@@ -176,9 +179,17 @@ class EtcdConnection:
         return error_type(f"{self._name} cannot be reached: {error_text(error)}")
 
 
-def _open_channel(target: str, credentials: Any, quiet_s: float) -> Any:
-    # etcd allows frequent pings as long as it sends something in between, and every watch makes it do so.
-    options = (*CHANNEL_OPTIONS, ("grpc.keepalive_time_ms", round(1000 * quiet_s)))
+def _open_channel(target: str, credentials: Any, quiet_s: float, ping_s: float) -> Any:
+    ping_ms = round(1000 * ping_s * timeouts.timeout_scale_factor())
+    options = (
+        *CHANNEL_OPTIONS,
+        # etcd allows frequent pings as long as it sends something in between, and every watch makes it do so.
+        ("grpc.keepalive_time_ms", round(1000 * quiet_s)),
+        # Close a connection whose other end is frozen or gone without notice.
+        ("grpc.keepalive_timeout_ms", ping_ms),
+        ("grpc.http2.ping_timeout_ms", ping_ms),  # else it is a minute, in spite of the line above
+        ("grpc.min_reconnect_backoff_ms", ping_ms // 2),  # despite its name, the timeout of one attempt
+    )
     if credentials is None:
         return grpc.aio.insecure_channel(target, options=options)
     expected = ("grpc.ssl_target_name_override", SERVER_NAME)

@@ -22,6 +22,7 @@ import msgspec
 
 from shoal.kvstore.errors import LeaseExpired, StoreError
 from shoal.kvstore.etcd import EtcdStore
+from shoal.kvstore.etcd_connection import PING_S
 from shoal.kvstore.store import Store
 from shoal.kvstore.wrapper import StoreWrapper
 from shoal.system.machine import timeouts
@@ -32,6 +33,8 @@ from ..tasks import TaskScope, report_unexpected_exception
 FOLDER = "leases"
 """A folder in the node's directory, with a LeaseRevocationInfo file named PID-LEASE for each lease."""
 RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.015
+PING_S_PER_HOST = 0.15
+"""etcd shares the machine with all hosts. A new connection would have to fetch all that was under way."""
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
 
@@ -83,8 +86,13 @@ def open_store(
     one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
     because the machine is overloaded.
     """
+    ping_s = max(PING_S, PING_S_PER_HOST * len(config.neighbors))
     connect = partial(
-        EtcdStore, endpoints, credentials=credentials, watch_rest_s=partial(watch_rest_s, config)
+        EtcdStore,
+        endpoints,
+        credentials=credentials,
+        watch_rest_s=partial(watch_rest_s, config),
+        ping_s=ping_s,
     )
     first, _, third, _ = config.underlay_address.split(".")
     block = f"{first}.0.{third}"  # the stores lie there also for the hosts in 127.1.K.0/24

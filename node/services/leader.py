@@ -62,6 +62,7 @@ class Leader:
     _telemetry: Telemetry
     _down_after_s: float
     _pools: DefaultSubnetPools = field(default_factory=DefaultSubnetPools)
+    _count_hosts_on_machine: Callable[[], int] = lambda: 1
 
     def __post_init__(self) -> None:
         self._gone_after_s = self._down_after_s, ORPHANED_AFTER_S
@@ -234,7 +235,10 @@ class Leader:
     def _decision_context(self) -> OrchestratorPassInputs:
         now = self._clock.now()
         ran_for = partial(self._observations.ran_for, now=now)
-        return OrchestratorPassInputs(self._clock.wall(), self._rng, *self._gone, ran_for)
+        hosts = self._count_hosts_on_machine()
+        return OrchestratorPassInputs(
+            self._clock.wall(), self._rng, *self._gone, ran_for, hosts_on_machine=hosts
+        )
 
     def _services_to_reconcile(self) -> Sequence[str]:
         view, now = self._cache.view, self._clock.now()

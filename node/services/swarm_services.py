@@ -55,7 +55,16 @@ class SwarmServiceComponents:
             self.config.node_down_after_s,
             DefaultSubnetPools.from_config(self.config, self.rng),
         )
-        self.leader = Leader(cache, me, clock, self.rng, self.telemetry, down_after_s, pools)
+        self.leader = Leader(
+            cache,
+            me,
+            clock,
+            self.rng,
+            self.telemetry,
+            down_after_s,
+            pools,
+            lambda: len(self.config.neighbors) + 1,
+        )
         self.logs = TaskLogReader(cache, me, self.instances, self.calls)
         self.calls.serve_control_calls(NodeControlRpcHandler(me, self.logs))
         reports = TaskStatusWriter(cache, clock, self.telemetry)

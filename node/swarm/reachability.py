@@ -83,6 +83,8 @@ class PeerReachability:
         self._is_healing = False
         self.is_cut_off: Callable[[str], bool] = lambda name: False
         """Says whether a call to a member would fail before it leaves this node."""
+        self._unreported: list[tuple[str, str]] = []
+        """Events with the names of their members."""
         self._relaying = asyncio.Lock()
         self._relayed_at: dict[str, float] = {}
         self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
@@ -118,9 +120,19 @@ class PeerReachability:
                 self._announce("member.unreachable", name)
 
     def _announce(self, event: str, name: str) -> None:
-        self._telemetry.emit(event, member=name)
+        if not self._is_large:
+            self._telemetry.emit(event, member=name)
+        else:  # an event for each pair of hosts would keep the machine busy
+            if not self._unreported:
+                self._clock.call_at(self._clock.now(), self._report_together)
+            self._unreported.append((event, name))
         for listener in self.listeners:
             listener(name)
+
+    def _report_together(self) -> None:
+        changes, self._unreported = self._unreported, []
+        for event, group in itertools.groupby(changes, key=lambda change: change[0]):
+            self._telemetry.emit(event, member=",".join(name for _, name in group))
 
     def _forget_departed_members(self, changes: Changes) -> None:
         if self._misses or self._last_relay:

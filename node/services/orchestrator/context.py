@@ -26,3 +26,5 @@ class OrchestratorPassInputs:
     """Maps a task id to the seconds since it started running, or ended without running; else None."""
     budget: type[FreeIpAddressBudget] = FreeIpAddressBudget
     """Decides whether the networks of a task have addresses for it."""
+    hosts_on_machine: int = 1
+    """The number of hosts that share the leader's machine (pacing.py)."""

@@ -8,7 +8,7 @@ from shoal.kvstore.store import Compare, Transaction
 
 from ...state import keys
 from ...state.view import View
-from . import history, jobs, per_node, replicated, restarts, updates
+from . import history, jobs, pacing, per_node, replicated, restarts, updates
 from .context import OrchestratorPassInputs
 from .draft import PendingTaskChanges, TransactionFull
 from .plan import ServiceTaskPlanner
@@ -72,6 +72,8 @@ def decide(view: View, services: Iterable[str], context: OrchestratorPassInputs)
         for plan in plans:
             history.trim_task_history(plan)
         recheck |= dict.fromkeys(recheck, math.inf) | {p.service.id: p.recheck_s for p in plans}
+        if draft.is_holding_back:
+            recheck = {service: min(seconds, pacing.RECHECK_S) for service, seconds in recheck.items()}
     except TransactionFull:
         pass
     leader = Compare(keys.LEADER, view.revision_of_key(keys.LEADER))

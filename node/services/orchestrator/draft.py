@@ -8,6 +8,7 @@ from ...state.codec import encode
 from ...state.view import View
 from .context import OrchestratorPassInputs
 from .nodes import Nodes
+from .pacing import count_allowed_starts
 from .task_facts import is_awaiting_scheduling
 
 
@@ -31,6 +32,9 @@ class PendingTaskChanges:
         self._operations: dict[str, Put | Delete] = {}
         self._compares: dict[str, Compare] = {}
         self._bytes = 0
+        self.starts_left = count_allowed_starts(view, context.hosts_on_machine, context.now)
+        self.is_holding_back = False
+        """Whether a task was not created or assigned because too many are starting."""
 
     def tasks_of_service(self, service: str) -> list[TaskRecord]:
         """Return all tasks of a service, given by its id."""

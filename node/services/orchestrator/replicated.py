@@ -26,7 +26,10 @@ def scale(plan: ServiceTaskPlanner) -> None:
     missing: list[Slot] = [next(free) for _ in range(wanted - len(used))]
     surplus = _slots_in_removal_order(plan, used)[: len(used) - wanted] if len(used) > wanted else []
     unused = [slot for slot in plan.slots if slot not in used and slot not in missing]
-    for slot in missing:
+    for number, slot in enumerate(missing):
+        if number >= plan.draft.starts_left:  # a task that waits would be sent to every node twice
+            plan.draft.is_holding_back = True
+            break
         plan.write(plan.new_task(slot))
     for slot in (*surplus, *unused):
         _remove_slot(plan, slot)

@@ -27,7 +27,7 @@ def place_tasks(draft: PendingTaskChanges) -> None:
     pending = sorted(
         (task for task in draft.unassigned_tasks() if task.is_wanted), key=creation_time_sort_key
     )
-    if not pending:
+    if not pending or not _may_start_task(draft):
         return
     loads, budget = _node_loads(draft), draft.context.budget(draft.view, draft.tasks_of_service)
     groups: dict[tuple[str, int], list[TaskRecord]] = {}
@@ -37,6 +37,12 @@ def place_tasks(draft: PendingTaskChanges) -> None:
     for group in groups.values():
         _schedule_preassigned_tasks([task for task in group if task.node], loads, draft, budget)
         _spread_tasks([task for task in group if not task.node], loads, draft, budget)
+
+
+def _may_start_task(draft: PendingTaskChanges) -> bool:
+    if draft.starts_left <= 0:
+        draft.is_holding_back = True
+    return draft.starts_left > 0
 
 
 def _node_loads(draft: PendingTaskChanges) -> Mapping[str, NodeLoad]:
@@ -98,6 +104,8 @@ def _spread_tasks(
         return node in loads and filters.first_failing_filter(loads[node]) is None
 
     for number, task in enumerate(tasks):
+        if not _may_start_task(draft):
+            return
         load = root.pick_next_node()
         if load is None:
             reasons = filters.explain_rejections(loads.values())
@@ -135,6 +143,8 @@ def _assign_task_to_node(
 
     If one of the task's networks has no free IP address, the task stays unassigned, in the state "new".
     """
+    if not _may_start_task(draft):
+        return
     now, placed = draft.context.now, replace(task, node=load.node.id, returns_to="")
     if not budget.try_reserve_for_task(placed):
         if task.assigned.state != "new" or task.assigned.error:
@@ -145,6 +155,7 @@ def _assign_task_to_node(
     status = TaskStatus(state="assigned", since=format_rfc3339(now), message=message)
     assigned = replace(placed, assigned=status, generic_resources=load.choose_generic_resources(task))
     draft.write(assigned)
+    draft.starts_left -= 1
     load.add_task(assigned, assigned.assigned, now)
 
 

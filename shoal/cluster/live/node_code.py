@@ -12,3 +12,6 @@ import concurrent.futures.thread
 import shoal.cluster.wrong_host
 import shoal.node.edge.http.join_server
 import shoal.node.edge.process
+from shoal.node.runtime import catalogue
+
+catalogue.built_in_image_records()  # they are cached

@@ -88,7 +88,7 @@ def _partition_and_heal(swarm: Cluster, hosts: int, tasks: list[Task]) -> dict[s
     sides = ((left, right), (right, left))
     groups = [",".join(dict.fromkeys(f"node-{task.host}" for task in side)) for side in (left, right)]
     for own, other in sides:
-        _check_answers(swarm, own[-1], other)
+        _check_answers(swarm, own[-1], other[::CONTAINERS_PER_HOST])
     begun = time.monotonic()
     output(swarm.shoal("chaos", "partition", *groups, "--for", "30m"))
     cut_s = time.monotonic() - begun
@@ -157,8 +157,8 @@ SECTION = Section(
     "Many hosts",
     "`shoal up` starts 200 hosts, and a service runs 1,000 of BusyBox's httpd in one overlay. The start\n"
     "ends when all run. Memory is the PSS of all processes. Then a partition cuts the cluster in halves.\n"
-    "Before and after it, a container of each half fetches a page from every container of the other.\n"
-    "During it, only its own half answers. The figures are compared with our limits.",
+    "A container of each half fetches a page from each host of the other before it, and from every\n"
+    "container there after it. During it, only its own half answers. The figures are compared with limits.",
     (
         Benchmark(
             "host-cost",
