@@ -51,7 +51,7 @@ FIXED = {
         "shoal/engines/search/pools/process_pool.py PROGRESS_S",
         "shoal/engines/simulator/shim/threads/scheduler.py TICK_S",
         "shoal/engines/sweep/points.py VALIDATION_S",
-        "shoal/runs/workload/warm_up.py PATIENCE_S",
+        "shoal/runs/workload/warm_up.py WAIT_FOR_OTHERS_S",
         "shoal/web/server.py 0.1",
         "shoal/web/terminals.py KEY_S",
     ),

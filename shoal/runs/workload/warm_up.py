@@ -9,7 +9,7 @@ import contextlib
 
 from shoal.runs.workload.client import Client
 
-PATIENCE_S = 0.5
+WAIT_FOR_OTHERS_S = 0.5
 """How long a ready client waits for the others. One whose server hangs must not hold up the whole load."""
 
 
@@ -36,7 +36,7 @@ class WarmUp:
 
 
 class _Meeting:
-    """A barrier that opens for good when all have arrived, or a ready client has waited PATIENCE_S."""
+    """A barrier that opens for good when all have arrived, or a ready client has waited long enough."""
 
     def __init__(self, count: int) -> None:
         self._missing, self._is_open = count, asyncio.Event()
@@ -45,6 +45,6 @@ class _Meeting:
         self._missing -= 1
         if self._missing:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(PATIENCE_S if is_ready else None):
+                async with asyncio.timeout(WAIT_FOR_OTHERS_S if is_ready else None):
                     await self._is_open.wait()
         self._is_open.set()
