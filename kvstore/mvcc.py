@@ -58,8 +58,10 @@ class VersionedKeyValueState:
         journal: Callable[[WatchEventBatch], None] = null_journal,
         revision: int = FIRST_REVISION,
         items: Iterable[KeyValue] = (),
+        history_max: int | None = None,
     ) -> None:
         """Create the state with the key-value pairs ``items`` at ``revision``, and no earlier history."""
+        self._history_max = HISTORY_BATCHES_MAX if history_max is None else history_max
         self._journal = journal
         self.revision = self.compacted = revision
         self._items = {item.key: item for item in items}
@@ -214,7 +216,7 @@ class VersionedKeyValueState:
         self._history.append(batch)
         for event in batch.events:
             self._apply_event(event)
-        self.compact(batch.revision - HISTORY_BATCHES_MAX)
+        self.compact(batch.revision - self._history_max)
 
     def _apply_event(self, event: KeyChangeEvent) -> None:
         if event.item is None:

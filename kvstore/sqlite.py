@@ -29,6 +29,8 @@ from .live import WatchableStore
 from .mvcc import FIRST_REVISION, VersionedKeyValueState
 from .store import KeyValue, WatchEventBatch
 
+HISTORY_BATCHES_MAX = 256
+"""Watches are in the same process and never reconnect, so more would only hold 1 KiB of memory each."""
 APPLICATION = 0x6B767374
 """Marks a file as a store of this program: "kvst" (sqlite.org/pragma.html#pragma_application_id)."""
 
@@ -213,7 +215,7 @@ class SqliteStore(WatchableStore):
         Raises StoreError if the file is unusable, for example because it is damaged.
         """
         self._journal = SqliteJournal(path, is_durable, is_temporary=is_temporary)
-        mvcc = VersionedKeyValueState(self._journal.write, *self._journal.read())
+        mvcc = VersionedKeyValueState(self._journal.write, *self._journal.read(), HISTORY_BATCHES_MAX)
         super().__init__(mvcc, now, f"the store in {path}")
 
     async def close(self) -> None:

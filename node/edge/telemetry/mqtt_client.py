@@ -12,7 +12,24 @@ CHECKS_PER_KEEPALIVE = 2.5
 
 
 class _QuietClient(aiomqtt.Client):
-    """Checks whether a ping is due only as often as the keepalive needs, and not every second."""
+    """Checks whether a ping is due only as often as the keepalive needs, and not every second.
+
+    It also survives a connection that closes just after a write was queued, as under overload.
+    """
+
+    def _on_socket_register_write(self, client: Any, userdata: Any, sock: Any) -> None:
+        def write() -> None:
+            try:
+                client.loop_write()
+            except Exception as error:  # noqa: BLE001 - aiomqtt raises it from the pending call
+                if not self._disconnected.done():
+                    self._disconnected.set_exception(error)
+
+        def add_writer() -> None:
+            if sock.fileno() >= 0:  # aiomqtt would use the old number, which may be another socket's by now
+                self._loop.add_writer(sock.fileno(), write)
+
+        self._loop.call_soon_threadsafe(add_writer)
 
     async def _misc_loop(self) -> None:
         while not self._client.loop_misc():  # noqa: ASYNC110 - paho has no event for it

@@ -45,7 +45,7 @@ class MemorySamples:
         found, quarter_s = {}, lasts_s / 4
         for (name, _), samples in self.series.items():
             parts = [[mib for at, mib in samples if at // quarter_s == number] for number in (1, 2, 3)]
-            if all(parts) and samples[0][0] <= quarter_s and samples[-1][0] >= lasts_s - 6 * INTERVAL_S:
+            if all(parts) and samples[0][0] <= quarter_s and samples[-1][0] >= lasts_s - quarter_s / 2:
                 found[name] = [*map(statistics.median, parts)]
         return found
 

@@ -7,7 +7,7 @@ node must answer in time, and never with a bug.
 import json
 import random
 from collections.abc import Awaitable, Callable
-from itertools import count
+from itertools import count, product
 from typing import Any
 
 from shoal.docker.api.errors import EngineApiError
@@ -18,6 +18,8 @@ from tests.tools.nemesis.history import Absences, History
 NETWORKS_MAX = 8
 CONTAINERS_MAX = 8
 """On one node."""
+NAMES_MAX = 40
+"""For each user. With ever new names, the caches of the name server would take most of an hour to fill."""
 SERVICES_MAX = 3
 REPLICAS_MAX = 5
 PAUSE_S = 0.3
@@ -121,7 +123,7 @@ class User(Client):
         networks = await self._networks(node)
         if not networks or len(await self._containers(node)) >= CONTAINERS_MAX:
             return
-        name = f"{self.name}-{next(self.numbers)}"
+        name = f"{self.name}-{next(self.numbers) % NAMES_MAX}"
         port = self.rng.choice(PORTS)
         bindings = {"80/tcp": [{"HostPort": str(port)}]} if self.rng.random() < 0.3 else {}
         host = {
@@ -178,10 +180,16 @@ class User(Client):
             await self._ask(node, "DELETE", f"/services/{self.rng.choice(services)['ID']}")
 
     async def _ping(self, node: str) -> None:
-        """Ping a container of any node. Only packets after the first can take the fast path."""
-        targets = await self._containers(self.rng.choice(self.testbed.node_names()))
-        if targets and (containers := await self._containers(node)):
-            source, target = self.rng.choice(containers), self.rng.choice(targets)
+        """Ping a container in the same network. Only packets after the first can take the fast path."""
+        sources = await self._list(node, "/containers/json")
+        targets = await self._list(self.rng.choice(self.testbed.node_names()), "/containers/json")
+        pairs = [
+            (one["Names"][0].strip("/"), other["Names"][0].strip("/"))
+            for one, other in product(sources, targets)
+            if one["NetworkSettings"]["Networks"].keys() & other["NetworkSettings"]["Networks"].keys()
+        ]
+        if pairs:
+            source, target = self.rng.choice(pairs)
             began = self.testbed.now(), timeouts.now()
             outcome = await self.testbed.exec_in_container(
                 node, source, ("ping", "-c", "5", "-i", "0.1", "-W", "1", target)
