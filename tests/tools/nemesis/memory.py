@@ -35,10 +35,10 @@ class MemorySamples:
     async def sample_until(self, cluster: str, until: float, now: Callable[[], float]) -> None:
         """Sample the processes of a cluster until this time."""
         while now() < until:
+            await asyncio.sleep(min(INTERVAL_S, until / 8))
             for name, process in await asyncio.to_thread(_named_processes, cluster):
                 if (mib := _anonymous_mib(process)) is not None:
                     self.series.setdefault((name, process), []).append((now(), mib))
-            await asyncio.sleep(min(INTERVAL_S, max(0.0, until - now())))
 
     def quarters(self, lasts_s: float) -> dict[str, list[float]]:
         """Return the median of the last three quarters, for each process that has lived through them."""
