@@ -105,8 +105,6 @@ class SupervisorOptions:
     """The node is ready only when it has tried to start the containers that have a restart policy."""
     is_durable: bool = True
     """Whether all that the node confirms must survive a power failure of the machine."""
-    is_one_of_many: bool = False
-    """Whether the cluster has so many nodes that their memory counts."""
     sigterm_grace_s: float = STOP_TIMEOUT_S
     """The limit of the containers' grace periods after SIGTERM. After SIGINT, it is always one second."""
     read_neighbors: Callable[[], Mapping[str, LanNeighborAddresses]] | None = None
@@ -203,7 +201,6 @@ async def _start_node_components(
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
-    runtime.saves_memory = supervision.is_one_of_many
     await _prepare_storage(config, runtime, is_durable=supervision.is_durable)
     parts.push_async_callback(runtime.close)
     machine, listeners = os.uname().machine, _make_port_publisher(config, telemetry)

@@ -6,6 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from shoal.system.machine import shared_heap
+
 from ...datapath.counters import Counters
 from ...errors import TimedOut, Unavailable
 from ...host_kernel.parts import HostParts
@@ -26,13 +28,11 @@ async def start_keeper(
     counters: Counters,
     host: HostParts | None,
     no_fast_path: Callable[[str], None],
-    *,
-    saves_memory: bool,
 ) -> KeeperClient:
     """Start a keeper, and connect its containers to the switchboard and, if possible, to the fast path.
 
     The fast path is not used if ``host`` is None. If it is unusable, now or later, ``no_fast_path`` is
-    called with the reason. ``saves_memory`` is passed to VethFrameRelay. Raises Unavailable.
+    called with the reason. Raises Unavailable.
     """
     status = FastPathStatus("off")
     if host is not None and (directory.parent / SOCKET).exists():
@@ -46,7 +46,7 @@ async def start_keeper(
             with contextlib.ExitStack() as unless_used:
                 unless_used.callback(fast_path.close)
                 if keeper := await KeeperClient.start_in_fast_path_namespaces(directory, fast_path):
-                    wires = await _connect_switchboard(keeper, clock, counters, saves_memory)
+                    wires = await _connect_switchboard(keeper, clock, counters)
                     lost = partial(_on_fast_path_lost, keeper, fast_path, no_fast_path)
                     keeper.direct = FastPathClient(
                         fast_path, host.fast_path, wires, counters, lost, host.meter
@@ -57,7 +57,7 @@ async def start_keeper(
         no_fast_path(status.reason)
     keeper = await KeeperClient.start(directory)
     keeper.without_fast_path = status
-    await _connect_switchboard(keeper, clock, counters, saves_memory)
+    await _connect_switchboard(keeper, clock, counters)
     return keeper
 
 
@@ -78,12 +78,10 @@ def read_fast_path_status(directory: Path, keeper: KeeperClient | None) -> FastP
     return FastPathStatus("limited", keeper.direct.limit) if keeper.direct.limit else FastPathStatus("on")
 
 
-async def _connect_switchboard(
-    keeper: KeeperClient, clock: Clock, counters: Counters, saves_memory: bool
-) -> VethFrameRelay:
+async def _connect_switchboard(keeper: KeeperClient, clock: Clock, counters: Counters) -> VethFrameRelay:
     """Connect the keeper's packet sockets to the switchboard. Raises Unavailable."""
-    if is_guest_kernel():  # computing takes no time there, so every burst is sudden
-        saves_memory = False
+    # In the guest kernel computing takes no time, so every burst is sudden.
+    saves_memory = shared_heap.is_one_of_many_children() and not is_guest_kernel()
     try:
         _, opened = await keeper.call_with_descriptors(
             NetworkRequestHandlers.open_packet_sockets, (), ANSWER_S

@@ -100,8 +100,6 @@ class CrunRuntime:
         self._bind_sources = BindMountChecker(directory, Path.home())
         self.is_durable = False
         """Whether the files that containers sync outside their volumes must survive a power failure."""
-        self.saves_memory = False
-        """Whether the machine has too many nodes for each to have packet rings that it may never need."""
         self.host_files: EmulatedHostFileProvider | None = None
         """Makes the host's own files for containers. The node sets it when its Engine API exists."""
 
@@ -137,12 +135,7 @@ class CrunRuntime:
                 raise self._failure
             try:
                 self._keeper = await start_keeper(
-                    self._directory,
-                    self._clock,
-                    self._counters,
-                    self._host,
-                    self._no_fast_path,
-                    saves_memory=self.saves_memory,
+                    self._directory, self._clock, self._counters, self._host, self._no_fast_path
                 )
                 controllers = await self._keeper.run_request(ProgramRequestHandlers.controllers)
                 self._machine = replace(self._machine, controllers=tuple(controllers))

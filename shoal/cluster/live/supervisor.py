@@ -171,7 +171,6 @@ class LiveClusterSupervisor:
             all_joined=all_joined,
             awaits_containers=all_joined is not None and self.is_resuming,
             is_durable=not self.cluster.is_temporary,
-            is_one_of_many=len(self.cluster.nodes) >= shared_heap.MANY_CHILDREN,
             sigterm_grace_s=GRACE_S_MAX,
             read_neighbors=partial(_read_neighbors, self.cluster.name, entry.config.name),
         )

@@ -36,6 +36,11 @@ def prepare_for_fork(children: int) -> None:
     gc.freeze()
 
 
+def is_one_of_many_children() -> bool:
+    """Return, in a forked process, whether its parent has prepared for many like it."""
+    return _prepare_for_many_children.cache_info().currsize > 0
+
+
 @functools.cache
 def _prepare_for_many_children() -> None:
     _make_immortal(list(sys.modules.values()))
