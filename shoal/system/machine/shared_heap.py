@@ -58,7 +58,7 @@ def _make_immortal(objects: list[object]) -> None:
     if is_immortal is None or not hasattr(ctypes.pythonapi, "_Py_SetImmortal"):
         return
     set_immortal = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("_Py_SetImmortal", ctypes.pythonapi))
-    must_end = functools.cache(_must_end)
+    must_end: Callable[[type], bool] = functools.cache(_must_end)
     while objects:
         changed = []
         for candidate in filterfalse(is_immortal, objects):
