@@ -23,7 +23,6 @@ from shoal.system.linux import syscalls
 from shoal.system.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
-from ..builtin_images.root_trees import IMAGES_CACHE
 from ..config import WAS_PAUSED, LanNeighborAddresses, NodeConfig
 from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
@@ -49,13 +48,11 @@ from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
 from .http.remote_mounts import MissingMountGuard
 from .images.content import DiskImageStorage
-from .images.earlier_stores import take_over_cached_layers, take_over_cached_packages
-from .images.places import built_in_images_folder
 from .link_queues import open_link_queues
 from .oci.host_files import EmulatedHostFileProvider
-from .oci.runtime import CrunRuntime
 from .outside_processes import OutsideProcesses
 from .real_machine.forwarders import LanForwarders
+from .runtime_setup import OPEN_TO_ALL, has_unauthenticated_tcp_api, make_runtime, prepare_storage
 from .sockets.address_discovery import wait_for_address_change
 from .sockets.host_ports import MachinePortPublisher
 from .sockets.internet import RealInternetConnector
@@ -79,12 +76,6 @@ STOP_S = 3.0
 """How long a node may take to stop, beyond its containers' grace; the operating system cleans up the rest."""
 CALLS_GRACE_S = 0.5
 """The grace period for gRPC calls in flight when the node stops."""
-
-OPEN_TO_ALL = (
-    "engine_address lets everybody who reaches it control this host. With the setting certificates it "
-    "answers only those who have one, and real programs run. For such a cluster, run "
-    '"docker compose up --wait" in the root of Shoal\'s clone'
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,8 +191,8 @@ async def _start_node_components(
 
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
-    runtime = _make_runtime(config, telemetry)
-    await _prepare_storage(config, runtime, is_durable=supervision.is_durable)
+    runtime = make_runtime(config, telemetry)
+    await prepare_storage(config, runtime, is_durable=supervision.is_durable)
     parts.push_async_callback(runtime.close)
     machine, listeners = os.uname().machine, _make_port_publisher(config, telemetry)
     deps = NodeIoDependencies(
@@ -218,7 +209,7 @@ async def _start_node_components(
         content=EmptyImageContentStore(machine, f"this host has only built-in images: {OPEN_TO_ALL}"),
         architecture=machine,
     )
-    if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
+    if not has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
     if config.topology is not None:
         deps = replace(deps, link_queues=open_link_queues(config.directory.parent))
@@ -335,34 +326,6 @@ def _open_configured_store(
         return open_store(config, config.store, credentials, supervisor) if config.store else None
     except ValueError as error:
         raise InvalidParameter(f"the setting store is wrong: {error}") from None
-
-
-def _has_unauthenticated_tcp_api(config: NodeConfig) -> bool:
-    return bool(config.engine_address) and config.certificates is None
-
-
-def _make_runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
-    log = config.directory / "keeper.log"
-    runtime = CrunRuntime(
-        config.directory,
-        IMAGES_CACHE,
-        config.python,
-        lambda: telemetry.emit("keeper.crashed", log=log),
-        lambda reason: telemetry.emit("fabric.away", reason=reason),
-    )
-    runtime.trees.downloads = config.internet
-    if _has_unauthenticated_tcp_api(config):
-        runtime.mark_unavailable(OPEN_TO_ALL)
-    return runtime
-
-
-async def _prepare_storage(config: NodeConfig, runtime: CrunRuntime, *, is_durable: bool) -> None:
-    """Make the files of a node's images independent of the cache. Raises NodeError and OSError."""
-    runtime.is_durable = is_durable
-    await take_over_cached_layers(config)
-    if is_durable:  # a single run builds them in the cache, where later runs find them
-        await asyncio.to_thread(take_over_cached_packages, config)
-        runtime.trees.keep_built_in_images_in(built_in_images_folder(config))
 
 
 def _enable_diagnostic_events(agent: Agent) -> SwarmEventEmitter:
