@@ -36,7 +36,7 @@ ANSWER_S = 2.0
 PAUSE_FIRST_S = 0.1
 PAUSE_MAX_S = 2.0
 KEEPALIVE_S = 10
-HOSTS_PER_PATIENCE = 10
+HOSTS_PER_TIMEOUT = 10
 """For so many hosts, the broker gets ANSWER_S and KEEPALIVE_S once more: it runs after all of them."""
 FAREWELL_S = 0.5
 """How long a stopping node still publishes waiting events, and how long it then waits for the broker."""
@@ -59,7 +59,7 @@ class MqttTelemetryPublisher:
         self._log = log
         self._away = False
         self._broker = config.broker
-        self._patience = 1 + len(config.neighbors) // HOSTS_PER_PATIENCE
+        self._timeout_factor = 1 + len(config.neighbors) // HOSTS_PER_TIMEOUT
         self._name = f"{config.cluster}/{config.name}"
         self._clock = clock
         self.reporter = TelemetryReporter(config, sortable_timestamp(clock.wall()))
@@ -127,8 +127,8 @@ class MqttTelemetryPublisher:
             self._broker,
             identifier=f"shoal/{self._name}",
             will=aiomqtt.Will(will.topic, will.payload, AT_LEAST_ONCE, will.retain),
-            keepalive=KEEPALIVE_S * self._patience,
-            timeout=ANSWER_S * self._patience * timeouts.timeout_scale_factor(),
+            keepalive=KEEPALIVE_S * self._timeout_factor,
+            timeout=ANSWER_S * self._timeout_factor * timeouts.timeout_scale_factor(),
         )
 
     async def _run_publish_loop(self, client: aiomqtt.Client, take: Take) -> None:
