@@ -11,9 +11,9 @@ from ..model.member import Member
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..swarm.probes import MemberProber
-from ..swarm.reachability import CALLS_AT_ONCE, TIMEOUT_S, PeerReachability
+from ..swarm.reachability import TIMEOUT_S, PeerReachability
 from .control import faults_that_cut_off
-from .faults import GOSSIP_PORT, SWARM_PORT
+from .faults import GOSSIP_PORT, SWARM_PORT, Scope
 from .impairments.agent import StalledWatch
 from .kinds import Plane
 from .table import FaultTable
@@ -37,6 +37,9 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
             changed.set()
 
     peers.is_cut_off = lambda name: any(faults_that_cut_off(table, name, clock.now()))
+    peers.is_cut_mutual = lambda name: any(
+        _is_on_both_sides(cut.fault.scope) for cut in faults_that_cut_off(table, name, clock.now())
+    )
     peers.listeners.append(on_reachability_changed)
     table.listeners.append(changed.set)
     ends_at = math.inf
@@ -44,6 +47,10 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
         await _wait_until(changed, ends_at, clock)
         ends_at = table.next_fault_change_time(clock.now()) if peers.unreachable else math.inf
         await peers.check_unreachable()
+
+
+def _is_on_both_sides(scope: Scope) -> bool:
+    return scope.is_mutual or scope.is_on_all_hosts
 
 
 async def _wait_until(changed: asyncio.Event, at: float, clock: Clock) -> None:
@@ -71,7 +78,6 @@ class CutNotifier:
         self._table, self._cache, self._probes = table, cache, probes
         self._control, self._clock = control, clock
         self._changed = asyncio.Event()
-        self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
         self._is_aware: dict[str, bool] = {}
         """The members that are cut off, and whether each knows it."""
         table.listeners.append(self._changed.set)
@@ -117,13 +123,13 @@ class CutNotifier:
                 cut.fault.scope for port in ports for cut in faults_that_cut_off(table, name, now, port)
             ]
             if scopes and name != table.node:
-                has_own_fault = any(scope.is_mutual or scope.is_on_all_hosts for scope in scopes)
+                has_own_fault = any(map(_is_on_both_sides, scopes))
                 self._is_aware[name] = before.get(name, has_own_fault)
                 self._probes.doubt(name)
 
     async def _notify(self, name: str) -> None:
         me = self._table.node
-        async with self._calls:
+        async with self._probes.reachability.call_limit:
             if (member := self._cache.view.members.get(name)) is None:
                 return
             self._is_aware[name] = True

@@ -53,7 +53,7 @@ class MemberProber:
         rests: bool,
     ) -> None:
         self._node, self._cache, self._control = node, cache, control
-        self._reachability, self._roll_call = reachability, roll_call
+        self.reachability, self._roll_call = reachability, roll_call
         self.rests = rests
         self.health: dict[str, MemberHealth] = {}
         self.newest_announced = 0
@@ -86,7 +86,7 @@ class MemberProber:
         """Suspect a member, and probe it until it answers."""
         if name != self._node and name in self._cache.view.members:
             self._doubted[name] = None
-            self._reachability.suspect(name)
+            self.reachability.suspect(name)
             self.wake()
 
     def _on_changes(self, changes: Changes) -> None:
@@ -105,7 +105,7 @@ class MemberProber:
 
     def _on_reachability_changed(self, name: str) -> None:
         has_failed = name in self.health and self.health[name].failures
-        if name not in self._reachability.unreachable and not has_failed:
+        if name not in self.reachability.unreachable and not has_failed:
             self._doubted.pop(name, None)
 
     def _other_members(self) -> Iterable[str]:
@@ -159,7 +159,7 @@ class MemberProber:
         else:
             health.failures, health.answered_at = 0, clock.now()
             self._doubted.pop(other.name, None)
-            self._reachability.record_answer(other.name)
+            self.reachability.record_answer(other.name)
         if other.name in self._cache.view.members:
             self._roll_call.record_probe(other, answered=not health.failures)
 
@@ -207,6 +207,7 @@ class MemberProber:
         A member that names itself gives notice that a fault cuts it off from this node.
         """
         if sender not in (names := list(suspects)):
-            return await self._reachability.check_for_other_member(sender, names)
+            return await self.reachability.check_for_other_member(sender, names)
         self.doubt(sender)
+        self.reachability.record_notice(sender)
         return [sender] if sender in self._doubted else []

@@ -10,6 +10,10 @@ libnetwork/networkdb). Shoal follows the same rules, but each node decides for i
 
 A member that is only slow must stay. So a timeout counts only while this node has no store, in which the
 member's lease would show whether it lives. The timeout also grows with the machine's load.
+
+In a large swarm, a call for each pair of nodes would overload the one machine that they share, and the
+timeouts would cause further calls. So there a node calls nobody of whom a fault has told it already, and a
+timeout ends the suspicion.
 """
 
 import asyncio
@@ -39,10 +43,7 @@ RETRIES = 3
 CALLS_AT_ONCE = 16
 """The most checks in flight, because each may need a TLS handshake."""
 FULL_SPEED_MEMBERS_MAX = 50
-DIRECT_PAIRS_MAX = 1250
-"""If a cut has separated more pairs of nodes, they do not all call each other when it ends."""
-FRESH_S = 2.0
-"""How long a relay in a larger swarm reuses the result of a check."""
+CALLS_AT_ONCE_IF_LARGE = 2
 
 
 def slowdown(members: int) -> int:
@@ -83,16 +84,24 @@ class PeerReachability:
         self._is_healing = False
         self.is_cut_off: Callable[[str], bool] = lambda name: False
         """Says whether a call to a member would fail before it leaves this node."""
+        self.is_cut_mutual: Callable[[str], bool] = lambda name: False
+        """Says whether such a member has the same fault, so that the cut ends on both sides together."""
+        self._cut_mutually: set[str] = set()
+        self._noticed: set[str] = set()
+        """The members that have given notice of a cut. They call again when it ends."""
         self._unreported: list[tuple[str, str]] = []
         """Events with the names of their members."""
-        self._relaying = asyncio.Lock()
-        self._relayed_at: dict[str, float] = {}
-        self._calls = asyncio.Semaphore(CALLS_AT_ONCE)
+        self._calls = asyncio.Semaphore(CALLS_AT_ONCE), asyncio.Semaphore(CALLS_AT_ONCE_IF_LARGE)
         cache.listeners.append(self._forget_departed_members)
 
     @property
     def _is_large(self) -> bool:
         return len(self._cache.view.members) > FULL_SPEED_MEMBERS_MAX
+
+    @property
+    def call_limit(self) -> asyncio.Semaphore:
+        """Limits the checks and notices in flight."""
+        return self._calls[self._is_large]
 
     def usable_member(self, name: str) -> Member | None:
         """Return the named member, or None if it is dead or unreachable."""
@@ -104,9 +113,16 @@ class PeerReachability:
             self._misses.setdefault(name, 0)
             self._has_suspects.set()
 
+    def record_notice(self, name: str) -> None:
+        """Record that a suspect has said that one of its faults cuts it off from this node."""
+        if name in self._misses and self._is_large:
+            self._noticed.add(name)
+
     def record_answer(self, name: str) -> None:
         """Record that a member has answered, directly or through another member."""
         self._misses.pop(name, None)
+        self._noticed.discard(name)
+        self._cut_mutually.discard(name)
         if name in self.unreachable:
             del self.unreachable[name]
             self._is_healing = True
@@ -140,6 +156,8 @@ class PeerReachability:
                 if isinstance(change.before, Member) and change.after is None:
                     for table in (self._misses, self._last_relay, self.unreachable):
                         table.pop(change.before.name, None)
+                    self._noticed.discard(change.before.name)
+                    self._cut_mutually.discard(change.before.name)
 
     async def check_suspects(self) -> None:
         """Check the suspects in rounds, until cancelled."""
@@ -155,15 +173,12 @@ class PeerReachability:
 
     async def _check_once(self, rng: random.Random, *, is_full: bool) -> None:
         """Check the suspects. A full round also retries unreachable members, and asks random relays."""
-        if self._is_healing and self._has_many_unreachable():
-            await self._ask_witness()
-        is_full = is_full or self._is_healing
-        retries = (
-            sample(rng, self.unreachable, SUSPECTS_MAX if self._is_healing else RETRIES) if is_full else []
-        )
+        self._end_mutual_cuts()
+        retried = SUSPECTS_MAX if self._is_healing and not self._is_large else RETRIES
+        retries = sample(rng, self.unreachable, retried) if is_full else []
         self._is_healing = False
         suspects = [*retries, *(name for name in self._misses if name not in self.unreachable)]
-        if not (missing := await self._check_directly(suspects[:SUSPECTS_MAX])):
+        if not (missing := await self._check_directly(suspects[:SUSPECTS_MAX], retries)):
             return
         trusted = [
             name for name in self._cache.view.members if name not in self._misses and name != self._node
@@ -182,8 +197,8 @@ class PeerReachability:
                         self._last_relay[name] = relay
                         self.record_answer(name)
         if NoAnswer.MISS in answers:  # many may be cut off, and random probes would find them only slowly
-            may_be_overload = self._is_large and not self._cache.connected
-            for name in sample(rng, trusted, CALLS_AT_ONCE) if may_be_overload else trusted:
+            suspected = sample(rng, trusted, RETRIES) if self._is_large else trusted
+            for name in suspected:
                 self.suspect(name)
         if NoAnswer.MAYBE_SLOW not in answers:
             for name in missing:
@@ -195,70 +210,53 @@ class PeerReachability:
         A large swarm probes rarely, so this also suspects the members that are cut off now.
         """
         if self._is_large:
-            for name in filter(self.is_cut_off, self._cache.view.members):
+            self._end_mutual_cuts()
+            cut = [name for name in self._cache.view.members if self.is_cut_off(name)]
+            for name in cut:
                 self.suspect(name)
-        if not (self._has_many_unreachable() and await self._ask_witness()):
-            await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
+        await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
 
-    def _has_many_unreachable(self) -> bool:
-        own_group = len(self._cache.view.members) - len(self.unreachable)
-        return own_group * len(self.unreachable) > DIRECT_PAIRS_MAX
-
-    async def _ask_witness(self) -> bool:
-        """Ask unreachable members in turn whom they reach, until one answers. Return False on a timeout.
-
-        After a cut between two large groups, direct checks would need a connection for each pair of nodes.
-        All nodes of a group ask the same member, which checks its own group once for all of them.
-        """
-        gives_up_at = timeouts.now() + RELAYS * TIMEOUT_S
-        for witness in itertools.filterfalse(self.is_cut_off, sorted(self.unreachable)):
-            if timeouts.now() > gives_up_at:
-                return False
-            names = [name for name in self.unreachable if name != witness][:SUSPECTS_MAX]
-            answer = await self._ask(witness, names)
-            if not isinstance(answer, NoAnswer):
-                for name in names:
-                    if name not in answer:
-                        self.record_answer(name)
-                break
-        return True
+    def _end_mutual_cuts(self) -> None:
+        """Take the members back whose fault has ended together with this node's."""
+        for name in sorted(self._cut_mutually - self._noticed):
+            if not self.is_cut_off(name):
+                self.record_answer(name)
 
     async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> list[str]:
         """Check another member's suspects, and return those that this node does not reach either."""
         self.record_answer(sender)
         members = self._cache.view.members
         unchecked = [name for name in suspects if name in members and name not in self._misses]
-        if unchecked and self._is_large:
-            await self._check_unless_fresh(unchecked[:SUSPECTS_MAX])
-        else:
+        if not self._is_large:  # else every cut has made a suspect already
             await self._check_directly(unchecked[:SUSPECTS_MAX])
         return [name for name in suspects if name in self._misses or name not in members]
 
-    async def _check_unless_fresh(self, names: Sequence[str]) -> None:
-        """Check the members that have not just been checked for another node."""
-        async with self._relaying:
-            now = timeouts.now()
-            self._relayed_at = {name: at for name, at in self._relayed_at.items() if now - at < FRESH_S}
-            due = [name for name in names if name not in self._relayed_at and name != self._node]
-            await self._check_directly(due)
-            self._relayed_at |= dict.fromkeys(due, timeouts.now())
+    async def _check_directly(self, names: Sequence[str], retries: Sequence[str] = ()) -> list[str]:
+        """Call members at the same time, and return those that have certainly missed the call.
 
-    async def _check_directly(self, names: Sequence[str]) -> list[str]:
-        """Call members at the same time, and return those that have certainly missed the call."""
-        # In a large swarm, a task and a timeout for each such call would keep the machine busy.
-        cut = dict.fromkeys(filter(self.is_cut_off, names)) if self._is_large else {}
-        for name in cut:
-            self.suspect(name)
+        ``retries`` are called even if they have given notice of a cut, in case its end was never told.
+        """
+        cut: dict[str, None] = {}
+        if self._is_large:
+            cut = dict.fromkeys(name for name in names if self._is_known_to_be_cut(name, name in retries))
         called = [name for name in names if name not in cut]
         answers = await asyncio.gather(*(self._ask_in_turn(name) for name in called))
         missed = (name for name, answer in zip(called, answers, strict=True) if answer is NoAnswer.MISS)
         return [*cut, *missed]
 
+    def _is_known_to_be_cut(self, name: str, is_retried: bool) -> bool:
+        if not self.is_cut_off(name):
+            return name in self._noticed and not is_retried
+        self.suspect(name)
+        if self.is_cut_mutual(name):
+            self._cut_mutually.add(name)
+        return True
+
     async def _ask_in_turn(self, name: str) -> Sequence[str] | NoAnswer:
         if not self._cache.connected:  # timeouts count then, and must not add up
             return await self._ask(name, ())
         was_suspect = name in self._misses
-        async with self._calls:
+        async with self.call_limit:
             has_called_meanwhile = was_suspect and name not in self._misses
             return () if has_called_meanwhile else await self._ask(name, ())
 
@@ -272,9 +270,14 @@ class PeerReachability:
                     member.control_address, sender=self._node, suspects=suspects
                 )
         except (NodeUnreachable, TimeoutError) as error:
-            self.suspect(name)
-            is_certain = isinstance(error, NodeCutOff) or not self._cache.connected
-            return NoAnswer.MISS if is_certain else NoAnswer.MAYBE_SLOW
+            if isinstance(error, NodeCutOff) or not self._cache.connected:
+                self.suspect(name)
+                return NoAnswer.MISS
+            if not self._is_large:
+                self.suspect(name)
+            elif name not in self.unreachable and name not in self._noticed:
+                self._misses.pop(name, None)
+            return NoAnswer.MAYBE_SLOW
         self.record_answer(name)
         return answer
 

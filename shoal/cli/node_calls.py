@@ -26,11 +26,14 @@ def call_nodes[Answer](
 ) -> list[Answer]:
     """Await ``question(client)`` with a gRPC client of each node, concurrently, and return the results.
 
-    Raises ClusterError, which names the first node that fails.
+    Raises ClusterError, which names the first node that fails. The others are still asked, so that a heal
+    reaches all that it can.
     """
 
     async def call_all() -> list[Answer]:
-        return list(await asyncio.gather(*(_call(entry, question, len(entries)) for entry in entries)))
+        calls = [asyncio.create_task(_call(entry, question, len(entries))) for entry in entries]
+        await asyncio.gather(*calls, return_exceptions=True)
+        return [call.result() for call in calls]
 
     return asyncio.run(call_all())
 

@@ -214,7 +214,6 @@ def test_the_invariants_find_a_host_that_is_not_taken_back(tmp_path, monkeypatch
 @pytest.mark.parametrize("still_cut", [(), (ONE,)])
 def test_large_groups_heal_without_a_call_for_each_pair(still_cut: tuple[str, ...], monkeypatch) -> None:
     monkeypatch.setattr(reachability, "FULL_SPEED_MEMBERS_MAX", 8)
-    monkeypatch.setattr(reachability, "DIRECT_PAIRS_MAX", 20)
     answer, pairs = PeerReachability.check_for_other_member, set()
 
     def record_call(self: PeerReachability, sender: str, suspects: list[str]):
@@ -234,7 +233,7 @@ def test_large_groups_heal_without_a_call_for_each_pair(still_cut: tuple[str, ..
             close(world, groups=(still_cut, names[8:]))
         await settle(world, 0.001)
         assert all(len(known_boxes(world, node)) >= 15 for node in names if node not in still_cut)
-        assert len(pairs) < 8 * 8 * 0.6
+        assert len(pairs) <= 8 * len(still_cut)
         await settle(world, 10)
         assert [len(known_boxes(world, node)) for node in names] == [16] * 16
 
