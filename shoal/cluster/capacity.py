@@ -28,7 +28,7 @@ class Need(NamedTuple):
         return f"{max(0, amount) // self.unit_size:,}{self.unit}"
 
 
-MEMORY = Need(150 * MIB, 20 * MIB, "of memory", " MiB", MIB)
+MEMORY = Need(150 * MIB, 24 * MIB, "of memory", " MiB", MIB)
 THREADS = Need(30, 13, "processes and threads")
 OPEN_FILES = Need(100, 3, "open files in one process")
 NAMESPACES = {"mnt": Need(1, 2, "mount namespaces"), "net": Need(1, 2, "network namespaces")}
