@@ -10,6 +10,7 @@ from shoal.node.swarm.reachability import PeerReachability
 from tests.support.session import need_command
 from tests.tools.fault_model.cases import KINDS, drawn
 from tests.tools.fault_model.paths import explore
+from tests.tools.fault_model.play import DELAYED_IN_KERNEL
 from tests.tools.fault_model.routes import WAYS
 
 SAMPLE = range(1, 101)
@@ -19,6 +20,8 @@ UNPLUGGED = 10
 """A seed with a long partition in which a host also loses the store."""
 FOUND = (20, 96, 111, 174, 1074)
 """Seeds that have shown mistakes: a lost lease, flows on the cable, rejecting in a VLAN and at both ends."""
+PLAIN = (108, 353, 229, 183)
+"""Seeds with a delay or a bandwidth, of hosts or of a container, that the fast path applies itself."""
 
 
 def disagreements(path: str, seeds: Iterable[int]) -> str:
@@ -60,6 +63,16 @@ def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch, path: str,
     need_command("nft", "nftables")
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
     assert not disagreements(path, [*more_seeds, ESTABLISHED, ONE_WAY_NEW, RESTART, UNPLUGGED])
+
+
+@pytest.mark.long
+def test_under_the_delays_of_the_fast_path(namespaces, tmp_path_factory, monkeypatch) -> None:
+    need_command("crun", "crun")
+    need_command("nft", "nftables")
+    monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
+    report = explore("fast-path", map(drawn, PLAIN))
+    assert not report.disagreements
+    assert report.counts[DELAYED_IN_KERNEL] >= len(PLAIN)
 
 
 @pytest.mark.long

@@ -131,6 +131,7 @@ def test_a_transfer_lives_through_being_watched_cut_and_delayed(
     assert shoal("chaos", "delay", "20ms", "--on", "node-1", "--for", "60s", "--name", NAME).returncode == 0
     assert ping_ms() > 20
     assert moves(1.0)
+    grows("direct")
     assert shoal("chaos", "heal", "--name", NAME).returncode == 0
     assert ping_ms() < 20
     grows("direct")

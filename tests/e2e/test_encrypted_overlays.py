@@ -108,7 +108,9 @@ def test_a_large_transfer_arrives_whole_through_the_switchboards(
     wait_until(
         lambda: ":99 " in docker("node-1", "exec", "vault", "netstat", "-ltn").out, why="nc does not listen"
     )
-    shoal.run("chaos", "delay", "1ms", "--plane", "data", "--for", "5m")  # a fault ends the fast path
+    shoal.run(
+        "chaos", "delay", "1ms", "--jitter", "0.1ms", "--plane", "data", "--for", "5m"
+    )  # not in the kernel
     try:
         assert docker("node-2", "exec", "clerk", "sh", "-c", "nc vault 99 | wc -c").out.strip() == "5000000"
     finally:

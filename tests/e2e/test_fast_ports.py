@@ -106,6 +106,7 @@ def test_a_transfer_arrives_whole_through_many_changes_of_path(up, kind):
         try:
             for fault in (
                 "delay 1ms",
+                "delay 1ms --jitter 0.1ms",
                 "loss 0.1% --plane data",
                 "duplicate 1% --on node-2",
                 "ports --on node-1",

@@ -229,7 +229,7 @@ def test_only_a_busy_connection_outlives_the_idle_timeout(asking: Hosts) -> None
     begun = [progress[1:] for progress in asking.progress()]
     run("chaos", "skew", "--rate", "100", "--on", "node-1", "--for", "10m")
     assert asking.docker(1, "exec", CLIENTS[0], "python", "-c", IDLE) == "reset\n"
-    run("chaos", "delay", "1ms", "--plane", "data", "--for", "10m")
+    run("chaos", "delay", "1ms", "--jitter", "0.1ms", "--plane", "data", "--for", "10m")
     asking.go_on(50)
     assert [progress[1:] for progress in asking.progress()] == begun
 

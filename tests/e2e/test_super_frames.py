@@ -111,6 +111,7 @@ def test_checksums_survive_watch_delay_loss_partition_and_heal(
 
     for fault in (
         ("delay", "1ms"),
+        ("delay", "1ms", "--jitter", "0.1ms"),
         ("loss", "1%"),
         ("corrupt", "1%", "--container", "sender"),
         ("duplicate", "1%", "--container", "sender", "--to", "served,plain"),

@@ -51,6 +51,13 @@ class Fault(msgspec.Struct, frozen=True, omit_defaults=True, repr_omit_defaults=
     bits_per_second: float = 0
     mtu: int = 0
 
+    @property
+    def delays_in_kernel(self) -> bool:
+        """Whether it is a delay or a bandwidth that the fast path must apply itself."""
+        return self.do in ("delay", "bandwidth") and not (
+            self.jitter or self.to or self.protocols or self.ports
+        )
+
 
 class Restart(NamedTuple):
     host: str

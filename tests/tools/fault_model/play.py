@@ -41,6 +41,7 @@ ARP_S = 3.5
 """How long a stack asks for an address before it gives up, and drops the packets that wait for it."""
 LATENCY_S = 0.015
 """More than an exchange takes in the simulator without a fault, and less than a delay."""
+DELAYED_IN_KERNEL = "connections seen on the fast path under a delay or a bandwidth"
 
 
 class Disagreement(Exception):
@@ -118,6 +119,8 @@ class Play:
         for fault in case.faults:
             await self._inject(fault)
             await self._round(f"after the start of fault {self._begun}")
+            if all(active.fault.delays_in_kernel for active in self._active):
+                await self._reach_fast_path()
         if restart and restart.is_under_fault:
             await self._restart()
         for index in case.heal_order:
@@ -164,9 +167,10 @@ class Play:
             for _ in range(3):
                 await self._exchange(able, "on the way to the fast path")
             before = self._switched_frames()
-            await self._exchange(able, "on the fast path")
+            expected = await self._exchange(able, "on the fast path")
             if self._switched_frames() == before:
                 self.counts["connections seen on the fast path"] += len(able)
+                self.counts[DELAYED_IN_KERNEL] += sum(one.is_touched for one in expected)
                 return
         raise Disagreement("the traffic does not reach the fast path")
 

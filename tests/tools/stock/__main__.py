@@ -25,6 +25,8 @@ KERNEL_TESTS = (
     "tests/e2e/test_disks.py::test_a_data_folder_behaves_as_a_file_system",
     "tests/e2e/test_direct_traffic.py::test_a_transfer_lives_through_being_watched_cut_and_delayed",
     "tests/e2e/test_service_traffic.py",
+    "tests/e2e/test_kernel_delays.py",
+    "tests/node/edge/fast_path/test_rules.py",
 )
 
 
