@@ -26,14 +26,16 @@ class Field(IntEnum):
     EMPTY_AT = 0
     """When the queue of a bandwidth is empty. The switchboard writes this, too."""
     MATCHED = 1
-    DROPPED = 2
-    ARRIVED = 3
-    ARRIVED_BYTES = 4
-    DELIVERED = 5
-    DELAY_S = 6
-    LATE_S = 7
-    OVERFLOWED = 8
-    ORPHANED = 9
+    PASSED = 2
+    """The packets that no effect of the lane has dropped. A dropped one is a hit only of its dropper."""
+    DROPPED = 3
+    ARRIVED = 4
+    ARRIVED_BYTES = 5
+    DELIVERED = 6
+    DELAY_S = 7
+    LATE_S = 8
+    OVERFLOWED = 9
+    ORPHANED = 10
     """The packets whose receiver has gone while they waited."""
 
 
@@ -105,10 +107,10 @@ class CellTable:
                 continue
             self._read[cell] = now
             more = [new - old for new, old in zip(now, before, strict=True)]
-            matched, dropped, arrived, arrived_bytes, delivered = map(
+            matched, passed, dropped, arrived, arrived_bytes, delivered = map(
                 int, more[Field.MATCHED : Field.DELAY_S]
             )
-            account.add(KernelCounts(matched, matched, dropped, arrived, arrived_bytes))
+            account.add(KernelCounts(matched, passed + dropped, dropped, arrived, arrived_bytes))
             lost = int(more[Field.OVERFLOWED])
             delays += DelayTotals(
                 delay_s=more[Field.DELAY_S], delivered=delivered, late_s=more[Field.LATE_S], lost=lost

@@ -56,7 +56,8 @@ class Lane:
 
     def admit(self, arrivals: Sequence[Arrival], unix_now: float, now: float) -> list[Verdict]:
         """Take new frames. Return the verdicts of those that must leave at once, as lost."""
-        held, mtu, refused, matched = self._held, self._mtu, [], 0
+        held, mtu, refused = self._held, self._mtu, []
+        matched = dropped = 0
         for number, mark, seconds, microseconds, length in arrivals:
             packets, size = 1, length
             if length > mtu:
@@ -75,13 +76,16 @@ class Lane:
             if due is not None:
                 self._held_bytes += size
                 held.append((due, number, mark, packets, size, arrived))
-            elif self._lost_held < LOST_HELD_MAX:
+                continue
+            dropped += packets
+            if self._lost_held < LOST_HELD_MAX:
                 self._lost_held += 1
                 held.append((0.0, number, mark | LOST, 0, 0, 0.0))
             else:
                 refused.append((number, mark | LOST))
         for stage in self._stages:
             stage.cell[Field.MATCHED] += matched
+            stage.cell[Field.PASSED] += matched - dropped
         self._announce()
         return refused
 
