@@ -75,6 +75,7 @@ class NetworkStateReconciler:
         self._own.listeners.append(self._on_local_changes)
         self._swarm.listeners.append(self._on_swarm_changes)
         self._peers.listeners.append(self._on_reachability_changed)
+        self._peers.on_changes_done = self._after_reachability_changed
 
     # -- the node's own networks ------------------------------------------------------------------
 
@@ -151,8 +152,10 @@ class NetworkStateReconciler:
         update = self._remove_endpoint if node in self._peers.unreachable else self._add_endpoint
         for endpoint in view.endpoints_on_node(node).values():
             update(endpoint)
+
+    def _after_reachability_changed(self) -> None:
         self.on_tunnels_changed()
-        self._lan_names.refresh_task_names(view.services.tasks)
+        self._lan_names.refresh_task_names(self._swarm.view.services.tasks)
 
     def _start_tracking_network(self, network_id: str) -> None:
         """Start tracking a swarm network's DNS names and overlay peers, now that this node has joined it."""

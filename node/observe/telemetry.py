@@ -14,6 +14,8 @@ from ..config import NodeConfig
 from ..model.metrics import NodeMetrics
 from ..model.telemetry import MqttMessage, NodeState, Recent, TelemetryEvent, Value, topic, truncate_text
 
+HOSTS_PER_INTERVAL = 50
+"""The hosts of a larger cluster publish their metrics less often, so that the broker gets no more."""
 METRICS_S = 5.0
 RECENT_MAX = 50
 """The most events in the retained ``recent`` message, for late subscribers."""
@@ -31,6 +33,7 @@ class TelemetryReporter:
 
     def __init__(self, config: NodeConfig, started: str) -> None:
         self._cluster = config.cluster
+        self._metrics_s = METRICS_S * (1 + len(config.neighbors) // HOSTS_PER_INTERVAL)
         self._started = started
         self.set_node_identity(config)
         self._sequence = 0
@@ -104,7 +107,7 @@ class TelemetryReporter:
             recent = Recent(node=self._identity.node, events=tuple(self._recent))
             messages.append(self._build_mqtt_message("recent", recent, retain=True))
         if now >= self.metrics_due:
-            self.metrics_due = now + METRICS_S
+            self.metrics_due = now + self._metrics_s
             messages.append(self._build_mqtt_message("metrics", snapshot))
         return messages
 

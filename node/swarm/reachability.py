@@ -43,7 +43,7 @@ RETRIES = 3
 CALLS_AT_ONCE = 16
 """The most checks in flight, because each may need a TLS handshake."""
 FULL_SPEED_MEMBERS_MAX = 50
-CALLS_AT_ONCE_IF_LARGE = 2
+CALLS_AT_ONCE_IF_LARGE, SLOWDOWN_MIN = 2, 4
 
 
 def slowdown(members: int) -> int:
@@ -51,7 +51,9 @@ def slowdown(members: int) -> int:
 
     Those calls need new connections, and all hosts share one machine. Direct checks never slow down.
     """
-    return max(1, round((members / FULL_SPEED_MEMBERS_MAX) ** 2))
+    if members <= FULL_SPEED_MEMBERS_MAX:
+        return 1
+    return max(SLOWDOWN_MIN, round((members / FULL_SPEED_MEMBERS_MAX) ** 2))
 
 
 class NoAnswer(Enum):
@@ -76,6 +78,8 @@ class PeerReachability:
         """The names of the members that this node does not use."""
         self.listeners: list[Callable[[str], None]] = []
         """Called with a member's name when it has become unreachable, or reachable again."""
+        self.on_changes_done: Callable[[], None] = lambda: None
+        """Called after the listeners. In a large swarm, that is once for the members that change together."""
         self._misses: dict[str, int] = {}
         """The rounds that each suspect has missed. Unreachable members remain suspects."""
         self._last_relay: dict[str, str] = {}
@@ -128,6 +132,14 @@ class PeerReachability:
             self._is_healing = True
             self._announce("member.reachable", name)
 
+    def _record_indirect_answer(self, name: str) -> None:
+        was_noticed = name in self._noticed
+        self.record_answer(name)
+        if self._is_large and (was_noticed or self.is_cut_off(name)):
+            self.suspect(name)  # the relay may only have heard of the cut later
+            if was_noticed:
+                self._noticed.add(name)
+
     def _record_miss(self, name: str) -> None:
         if name in self._misses and name not in self.unreachable:
             self._misses[name] += 1
@@ -144,11 +156,14 @@ class PeerReachability:
             self._unreported.append((event, name))
         for listener in self.listeners:
             listener(name)
+        if not self._is_large:
+            self.on_changes_done()
 
     def _report_together(self) -> None:
         changes, self._unreported = self._unreported, []
         for event, group in itertools.groupby(changes, key=lambda change: change[0]):
             self._telemetry.emit(event, member=",".join(name for _, name in group))
+        self.on_changes_done()
 
     def _forget_departed_members(self, changes: Changes) -> None:
         if self._misses or self._last_relay:
@@ -188,6 +203,8 @@ class PeerReachability:
         drawn = sample(rng, trusted, RELAYS) if is_full else []
         if is_last_chance and not is_full:  # always the same ones, so a repeat needs no new connections
             drawn = sample(random.Random(self._node), trusted, RELAYS)
+        if not is_full and not is_last_chance:
+            proven.clear()
         relays = list(dict.fromkeys([*(name for name in trusted if name in proven), *drawn]))
         answers = await asyncio.gather(*(self._ask(relay, missing) for relay in relays))
         for relay, answer in zip(relays, answers, strict=True):
@@ -195,7 +212,7 @@ class PeerReachability:
                 for name in missing:
                     if name not in answer and name in self._misses:
                         self._last_relay[name] = relay
-                        self.record_answer(name)
+                        self._record_indirect_answer(name)
         if NoAnswer.MISS in answers:  # many may be cut off, and random probes would find them only slowly
             suspected = sample(rng, trusted, RETRIES) if self._is_large else trusted
             for name in suspected:
@@ -227,8 +244,11 @@ class PeerReachability:
         self.record_answer(sender)
         members = self._cache.view.members
         unchecked = [name for name in suspects if name in members and name not in self._misses]
-        if not self._is_large:  # else every cut has made a suspect already
-            await self._check_directly(unchecked[:SUSPECTS_MAX])
+        if self._is_large:  # each cut is known without a call
+            return [
+                name for name in suspects if not self.usable_member(name) or self._is_known_to_be_cut(name)
+            ]
+        await self._check_directly(unchecked[:SUSPECTS_MAX])
         return [name for name in suspects if name in self._misses or name not in members]
 
     async def _check_directly(self, names: Sequence[str], retries: Sequence[str] = ()) -> list[str]:
@@ -244,7 +264,7 @@ class PeerReachability:
         missed = (name for name, answer in zip(called, answers, strict=True) if answer is NoAnswer.MISS)
         return [*cut, *missed]
 
-    def _is_known_to_be_cut(self, name: str, is_retried: bool) -> bool:
+    def _is_known_to_be_cut(self, name: str, is_retried: bool = False) -> bool:
         if not self.is_cut_off(name):
             return name in self._noticed and not is_retried
         self.suspect(name)

@@ -40,7 +40,7 @@ HANDSHAKE_S = 5.0
 def grpc_options(ping_s: float = PING_S) -> tuple[tuple[str, int], ...]:
     """Return the gRPC options for a channel or server, with a keepalive timeout of ``ping_s`` seconds."""
     ping_ms = round(ping_s * timeouts.timeout_scale_factor() * 1000)
-    handshake_ms = round(max(HANDSHAKE_S, ping_s) * timeouts.timeout_scale_factor() * 1000)
+    handshake_ms = round(HANDSHAKE_S * timeouts.timeout_scale_factor() * 1000)
     return (
         *OPTIONS,
         ("grpc.min_reconnect_backoff_ms", handshake_ms),  # despite its name, the timeout of one attempt

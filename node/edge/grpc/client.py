@@ -100,6 +100,11 @@ class NodeClient:
         """Close the connection."""
         await self._channel.close()
 
+    async def connect(self) -> None:
+        """Set the connection up now, and not with the first call. Raises NodeUnreachable."""
+        async with self._call_timeout():
+            await self._channel.channel_ready()
+
     async def _call_rpc(self, method: Callable[..., Awaitable[Any]], request: Any) -> Any:
         with convert_grpc_status_to_errors(self.address):
             async with self._call_timeout():
