@@ -59,7 +59,7 @@ class LoopbackCarrier:
             return
         flow = flow_of(packet)
         # A client has an ephemeral port, and a server has not (node/keeper/networks.py).
-        ports = () if flow is None else sorted((flow.source[1], flow.destination[1]))
+        ports = [] if flow is None else sorted((flow.source[1], flow.destination[1]))
         if flow is None or (opened := self.ports.get(ports[0])) is None:
             self._machine.switchboard.counters.record_drop(DropReason.NO_ROUTE, segment_count(frame))
             return

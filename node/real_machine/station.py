@@ -203,6 +203,7 @@ class RealMachineStation:
         seen = self._fragmented.get(_fragment_key(frame)) if flow is None else self._flows.get(flow)
         if seen is None or self._ports.nat_target(seen.opened) is not None:
             return False
+        receive: Callable[[bytes, float], None]
         if flow is not None and self.loopback.carries(flow):
             receive = self.loopback.receive
         elif self._proxy is not None:

@@ -3,7 +3,7 @@
 import contextlib
 import secrets
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from ...interfaces import ProgramConnection
 from ...keeper.machine_requests import MachineRequestHandlers
@@ -59,7 +59,8 @@ class HostLoopback:
         self.on_closed()
 
 
-class LoopbackServer(NamedTuple):
+@dataclass(frozen=True)
+class LoopbackServer:
     """Connects to a real program's TCP port from the node. The relay uses ``loopback`` instead, if it can."""
 
     connect: Callable[[], Awaitable[ProgramConnection]]

@@ -6,7 +6,7 @@ imports lazily belongs here; tests/e2e/test_cheap_hosts.py names those that are 
 
 # ruff: noqa: F401 - they are imported for the nodes
 
-import _strptime
+import _strptime  # type: ignore[import-not-found]  # datetime.strptime() loads it
 import concurrent.futures.thread
 
 import shoal.cluster.wrong_host
