@@ -3,10 +3,11 @@
 A busy machine only makes packets later, so times have lower bounds only.
 """
 
+import signal
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -211,6 +212,22 @@ def test_a_burst_that_overflows_the_delay_line_is_counted(up):
     assert outcome.arrived + outcome.drops.total() == stream.sent
 
 
+def test_frames_that_wait_for_a_removed_receiver_are_counted(up):
+    with up.faults(f"delay 500ms {OUTGOING}"):
+        up.docker(2, "network", "disconnect", "app", "server")
+        up.docker(2, "network", "connect", f"--ip={OVERLAY['server']}", "app", "server")
+        stream = Stream(up)
+        try:
+            with up.stalled_delay_line():  # on a busy machine, the delay could end before the removal
+                stream.send(100)
+                up.docker(2, "network", "disconnect", "app", "server")
+                time.sleep(0.5)
+            outcome = stream.finish()
+        finally:
+            up.docker(2, "network", "connect", f"--ip={OVERLAY['server']}", "app", "server")
+    assert (outcome.arrived, outcome.drops["port_down"]) == (0, 100)
+
+
 # -- the other figures ----------------------------------------------------------------------------
 
 
@@ -226,3 +243,99 @@ def test_the_lateness_is_what_the_receiver_measures(up):
             time.sleep(0.1)
     assert is_about(metrics["lateness_seconds_count"], count)
     assert count * (stall_s - delay_s) <= metrics["lateness_seconds_sum"] <= 1.2 * late_s
+
+
+def test_the_page_counts_delayed_and_dropped_datagrams_once(up):
+    wait_until(lambda: not up.flows()["partial"])
+    with up.faults(f"delay 20ms {OUTGOING}", f"bandwidth 4mbit {OUTGOING}"):
+        stream, before = Stream(up), settled_flows(up)
+        stream.send(400)
+        outcome = stream.finish()
+        flows = settled_flows(up) - before
+    assert flows["pair", "client", "server", "bytes"] == outcome.arrived * IP_BYTES
+    assert flows["pair", "client", "server", "drops"] == outcome.drops["underlay_fault"] > 0
+
+
+@pytest.mark.parametrize("route", ["service", "published", "shell-mesh"])
+def test_the_page_counts_delayed_connections_once(up, route):
+    wait_until(lambda: not up.flows()["partial"])
+    port = str(up.routes[route].port)
+    kind, *ends = ("pair", "client", "served") if route == "service" else ("port", "", port)
+    with up.connection(route) as client, delay_on(up, route):
+        up.wait_until_in_kernel(lambda: up.flows() and client.chat(route, MESSAGES, 10))
+        before = settled_flows(up)
+        client.chat(route, MESSAGES, SIZE)
+        flows = settled_flows(up) - before
+    for source, destination in (ends, ends[::-1]):
+        assert MESSAGES * SIZE < flows[kind, source, destination, "bytes"] < 1.2 * MESSAGES * SIZE, flows
+
+
+def settled_flows(up):
+    """Return the flows once they stand still. A host asks the kernel for them about once a second."""
+    readings = []
+    while len(readings) < 4 or readings[-1] != readings[-4] or readings[-1]["partial"]:
+        readings.append(up.flows())
+        time.sleep(0.7)
+    return readings[-1]
+
+
+@pytest.mark.parametrize("receiver", ["server", "abroad"], ids=["fault", "link"])
+def test_flows_in_the_kernel_and_in_the_switchboard_share_a_bandwidth(up, receiver):
+    bits_per_s, count, address = 2e6, 300, OVERLAY[receiver]
+    streams = {sender: next(up.streams) for sender in ("client", "other")}
+    with ExitStack() as stack:
+        stack.enter_context(up.faults("delay 1ms --jitter 0.1ms --container other"))
+        if receiver == "server":
+            stack.enter_context(up.faults(f"bandwidth 2mbit {OUTGOING}"))
+        else:
+            stack.enter_context(up.links(bits_per_s=bits_per_s))
+        up.lead_datagrams_into_kernel("client", address)
+        switched, drops = up.switched_frames(), up.drops()
+
+        def send(sender):  # each of them alone nearly fills the bandwidth
+            up.probes[sender].send(address, streams[sender], count, SIZE, 8 * WIRE_BYTES / bits_per_s)
+
+        def arrivals():
+            return [arrival for stream in streams.values() for arrival in up.received(receiver, stream)[0]]
+
+        with ThreadPoolExecutor(2) as pool:
+            list(pool.map(send, streams))
+        wait_until(lambda: len(arrivals()) + (up.drops() - drops).total() >= 2 * count)
+        assert count <= up.switched_frames() - switched < 1.5 * count
+    took_s = max(one.at for one in arrivals()) - min(one.sent_at for one in arrivals())
+    assert 8 * WIRE_BYTES * len(arrivals()) / took_s < 1.02 * bits_per_s
+
+
+# -- this test ends the cluster's fast path, so it comes last -------------------------------------
+
+
+def test_connections_survive_each_change_of_path(up, tmp_path):
+    def go_on():
+        for route, client in clients.items():
+            least = client.count_messages(route) + 3
+            wait_until(lambda: client.count_messages(route) >= least, why=f"{route} hangs")  # noqa: B023
+
+    def go_on_in_kernel():
+        up.wait_until_in_kernel(go_on)
+
+    with ExitStack() as stack:
+        clients = {route: stack.enter_context(up.connection(route)) for route in DELAYS}
+        for route, client in clients.items():
+            client.begin_transfer(route)
+        with up.faults("delay 2ms"):
+            go_on_in_kernel()
+            up.shoal("capture", "all", "-w", str(tmp_path / "all.pcapng"), "--for", "300ms", "icmp")
+            go_on_in_kernel()
+            with up.faults("delay 2ms --jitter 1ms"):
+                go_on()
+        go_on_in_kernel()
+        for link in ({"delay_s": 0.005}, {"delay_s": 0.005, "jitter_s": 0.001}, {"bits_per_s": 2e7}):
+            with up.links(**link):
+                go_on() if "jitter_s" in link else go_on_in_kernel()
+        with up.faults("delay 10ms --container client", "delay 10ms"):
+            go_on_in_kernel()
+            up.signal_delay_line(signal.SIGKILL)
+            go_on()
+            assert all(client.end_transfer(route) for route, client in clients.items())
+            assert clients["overlay"].chat("overlay", 3, 10) >= 0.06, "the switchboards delay them now"
+    assert "no fast path on node-1, node-2, node-3" in up.shoal("status").stdout

@@ -151,6 +151,7 @@ def test_packets_that_a_paused_host_holds_up_are_not_late(up):
 
 @pytest.mark.long
 def test_status_and_metrics_say_by_how_much_a_stalled_host_was_late(up):
+    ask("chaos", "delay", "2ms", "--jitter", "1ms", "--for", "5m")  # so that the hosts hold the packets
     with ThreadPoolExecutor(1) as pool:
         echoes, pid = pool.submit(up.echo, 1, 3, 20, 10), up.nodes[1].process.pid
         while not echoes.done():
@@ -161,6 +162,7 @@ def test_status_and_metrics_say_by_how_much_a_stalled_host_was_late(up):
                 os.kill(pid, signal.SIGCONT)
             time.sleep(0.01)
         echoes.result()
+    ask("chaos", "heal")
     assert float(re.search(r"shoal_lateness_seconds_sum (\S+)", ask("metrics", "node-1"))[1]) > 2
     assert re.search(r"Warning: in the last minute, Shoal could not keep up: .* ms late", ask("status"))
 

@@ -101,7 +101,7 @@ def expect_throughput_after_a_stall():
         swarm.run("near", network="app")
         probe = swarm.run("probe", network="app")
         swarm.wait_until(lambda: probe.ping("web"))
-        swarm.do("delay", delay="50ms", seconds=60)
+        swarm.do("delay", delay="50ms", jitter="1ms", seconds=60)  # so that the hosts hold the packets
         probe.execute("sh", "-c", "ping -i 0.02 -c 200 web >/dev/null 2>&1 &")
         for entry in require_running_cluster(swarm._session.testbed._cluster).nodes:  # as a busy machine does
             swarm.sleep(0.2)

@@ -80,8 +80,7 @@ class FastPathController:
         self._rules = ForwardingRuleManager(has_watchdog=needs_heartbeats)
         self._cells: dict[int, int] = {}
         self._rules.start_delay_line(self._cells, directory)
-        self.delay_line = None if self._rules.lanes is None else self._rules.lanes.connection
-        """Becomes readable when the process of the delay line has ended."""
+        self.lanes = self._rules.lanes
         self._namespace_fds = [os.open(f"/proc/self/{name}", os.O_RDONLY) for name in ("ns/user", "ns/net")]
         self._number = 0
         self._is_watchdog_fed = False
@@ -249,14 +248,21 @@ class FastPathServer:
                 self._connections[connection.fileno()] = connection
                 self._poll.register(connection, select.POLLIN)
             elif ready not in self._connections:
-                # Its queues lose every frame now. The nodes take over as soon as this process has gone.
-                raise SystemExit("the delay line of the fast path has ended")
+                self._attend_to_delay_line(ready)
             else:
                 with self._closing_on_error(connection := self._connections[ready]):
                     self._handle_message(connection, stating)
         for connection in stating:
             with self._closing_on_error(connection):
                 self._get_or_create_controller().answer_statement(connection)
+
+    def _attend_to_delay_line(self, ready: int) -> None:
+        lanes = self._get_or_create_controller().lanes
+        assert lanes is not None, "only its sockets are left"
+        if ready == lanes.connection.fileno():
+            # Its queues lose every frame now. The nodes take over as soon as this process has gone.
+            raise SystemExit("the delay line of the fast path has ended")
+        lanes.forget_gone_receivers()
 
     def _handle_message(self, connection: socket.socket, stating: list[socket.socket]) -> None:
         """Handle one message. If it is a statement, add its connection to ``stating``, for a later answer."""
@@ -303,8 +309,9 @@ class FastPathServer:
                 self._fast_path = FastPathController(
                     ids.remedy, self._directory, needs_heartbeats=self._needs_heartbeats
                 )
-                if self._fast_path.delay_line is not None:
-                    self._poll.register(self._fast_path.delay_line, select.POLLIN)
+                if (lanes := self._fast_path.lanes) is not None:
+                    self._poll.register(lanes.connection, select.POLLIN)
+                    self._poll.register(lanes.links, select.POLLIN)
             except OSError as error:
                 self._error = error.strerror or str(error)
         if self._fast_path is None:

@@ -102,16 +102,24 @@ class Lane:
             at += effect.delay_s
         return at
 
-    def release(self, now: float) -> list[Verdict]:
-        """Return the verdicts of the frames that are due. Call record_release() when they are sent."""
+    def release(self, now: float, gone: Collection[int] = ()) -> list[Verdict]:
+        """Return the verdicts of the frames that are due. Call record_release() when they are sent.
+
+        The frames for the receivers in ``gone`` are counted and lost.
+        """
         held, verdicts, last = self._held, [], None
         frames = all_packets = all_bytes = 0
         all_due = all_delay_s = 0.0
         while held and held[0][0] <= now:
             due, number, mark, packets, size, arrived = held.popleft()
-            if mark & LOST:
-                self._lost_held -= 1
-                verdicts += [(number, mark)] if last is None else [(last, 0), (number, mark)]
+            if mark & LOST or mark & RECEIVER_MASK in gone:
+                if mark & LOST:
+                    self._lost_held -= 1
+                self._held_bytes -= size
+                self._stages[0].cell[Field.ORPHANED] += packets
+                if last is not None:
+                    verdicts.append((last, 0))
+                verdicts.append((number, mark | LOST))
                 last = None
                 continue
             last = number
@@ -141,18 +149,6 @@ class Lane:
     def count_overflow(self, packets: int) -> None:
         """Count packets for which the delay line had no room."""
         self._stages[0].cell[Field.OVERFLOWED] += packets
-        self._announce()
-
-    def lose_frames_for(self, receivers: Collection[int]) -> None:
-        """Count and lose the frames whose receivers have gone."""
-        for _ in range(len(self._held)):
-            frame = _, number, mark, packets, size, _ = self._held.popleft()
-            if mark & RECEIVER_MASK in receivers and not mark & LOST:
-                self._stages[0].cell[Field.ORPHANED] += packets
-                self._held_bytes -= size
-                self._lost_held += 1
-                frame = 0.0, number, mark | LOST, 0, 0, 0.0
-            self._held.append(frame)
         self._announce()
 
     def _announce(self) -> None:

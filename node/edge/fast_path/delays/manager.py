@@ -17,7 +17,7 @@ from ....chaos.impairments.link import BURST_S
 from ....keeper import interfaces, messages
 from ....keeper.netns_switch import create_netns, inside_netns
 from ....keeper.nftables import NftCommandRunner
-from ..commands import interface_exists, run_nft_commands_in_batches
+from ..commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
 from ..counting import COUNT_AND_DROP_DELAYED, COUNT_DELAYED, KernelFlowCounter
 from ..pairs import CELL_BITS, Effect
 from ..ports import TABLE
@@ -41,7 +41,7 @@ add rule {TABLE} back {_KEEP_RECEIVER} {COUNT_DELAYED}
 add rule {TABLE} back fwd to meta mark map @receivers
 add rule {TABLE} back drop
 """
-_SO_TIMESTAMP = 29
+_SO_TIMESTAMP, _LINK_CHANGES = 29, 1
 
 
 class LaneManager:
@@ -78,6 +78,9 @@ class LaneManager:
         interfaces.write_sysctls({"ipv4/ip_forward_update_priority": "0"})
         self.connection = start_process(directory)
         """Becomes readable only if the delay line's process has ended."""
+        self.links = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK)
+        """Becomes readable when an interface changes."""
+        self.links.bind((0, _LINK_CHANGES))
 
     def add(self, way: FastPathEntry) -> bool:
         """Prepare the lane and the receiver of a way with a delay. Return False if that is not possible."""
@@ -140,15 +143,20 @@ class LaneManager:
         if unused := self._hooked - {way.to for way in delayed}:
             self._hooked -= unused
             self._delete_hooks(unused)
-        if gone := [interface for interface in self._receivers if not interface_exists(interface)]:
-            numbers = frozenset(map(self._receivers.pop, gone))
-            self._filter.run_commands(
-                f"delete element {TABLE} receivers {{ {', '.join(map(str, numbers))} }}"
-            )
-            self._send(ReceiversGone(numbers))
         if not self._lanes and self._stamping is not None:
             self._stamping.close()
             self._stamping = None
+
+    def forget_gone_receivers(self) -> None:
+        """Have the frames counted that wait for a removed interface. Call this when ``links`` is readable."""
+        with suppress(OSError):  # until it is empty; what the messages say does not matter
+            while self.links.recv(1):
+                pass
+        if gone := [interface for interface in self._receivers if not interface_exists(interface)]:
+            numbers = frozenset(map(self._receivers.pop, gone))
+            self._send(ReceiversGone(numbers))
+            commands = nft_map_update_commands("delete", f"{TABLE} receivers", map(str, numbers))
+            run_nft_commands_in_batches(self._filter, commands)
 
     def _delete_hooks(self, unused: set[int]) -> None:
         # Older kernels remove a chain with its interface. Adding it first makes that no error.

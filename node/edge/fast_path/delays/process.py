@@ -28,6 +28,8 @@ from .queues import READ_MAX, FrameQueue, MessageReader
 
 REST_S = 0.00005
 """The least sleep while frames come and go. A turn for each frame would starve their senders."""
+GONE_MAX = 4096
+"""The receivers that are remembered as gone. Their numbers are given out again much later."""
 CLOSING_S = 1.0
 """A lane that is no longer used stays open for this long, for the frames that are on their way to it."""
 
@@ -73,6 +75,7 @@ class DelayLine:
         self._by_fd: dict[int, _Served] = {}
         self._by_number: dict[int, _Served] = {}
         self._busy: set[_Served] = set()
+        self._gone: dict[int, None] = {}
         self._closing: dict[_Served, float] = {}
 
     def run(self) -> None:
@@ -110,7 +113,7 @@ class DelayLine:
         for served in tuple(self._busy):
             lane = served.lane
             if lane.next_due <= now:
-                served.queue.send(lane.release(now))
+                served.queue.send(lane.release(now, self._gone))
                 # The kernel hands the frames to their receivers, one after the other, during that call.
                 began, now = now, time.monotonic()
                 lane.record_release((began + now) / 2)
@@ -139,8 +142,9 @@ class DelayLine:
             case CloseLane(number):
                 self._closing[self._by_number.pop(number)] = time.monotonic() + CLOSING_S
             case ReceiversGone(receivers):
-                for served in self._busy:
-                    served.lane.lose_frames_for(receivers)
+                self._gone |= dict.fromkeys(receivers)
+                while len(self._gone) > GONE_MAX:
+                    del self._gone[next(iter(self._gone))]
         return True
 
     def _open(self, request: OpenLane, opened: list[int]) -> None:

@@ -41,9 +41,9 @@ class Kernel:
         arrival = self.sent, receiver, UNIX_S + seconds, microseconds, length
         self.obey(self.lane.admit([arrival], UNIX_S + now, now), now)
 
-    def release_until(self, end_s, late_s=0.0):
+    def release_until(self, end_s, late_s=0.0, gone=()):
         while (due := self.lane.next_due) < end_s:
-            self.obey(self.lane.release(due + late_s), due + late_s)
+            self.obey(self.lane.release(due + late_s, gone), due + late_s)
             self.lane.record_release(due + late_s)
 
     def obey(self, verdicts, now):
@@ -108,8 +108,7 @@ def test_frames_beyond_the_limit_or_without_a_receiver_are_counted(monkeypatch):
     kernel = Kernel(Delay(0.01))
     for at_us in range(6):
         kernel.send(at_us, 100, receiver=1 + at_us % 2)
-    kernel.lane.lose_frames_for({2})
-    kernel.release_until(1)
+    kernel.release_until(1, gone={2})
     cell = kernel.stages[0].cell
     assert (list(kernel.arrived), sorted(kernel.lost)) == ([1, 3], [2, 4, 5, 6])
     assert (cell[Field.OVERFLOWED], cell[Field.ORPHANED], cell[Field.ARRIVED]) == (2, 2, 2)
