@@ -149,9 +149,8 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     @property
     def ids_counted_by_rules(self) -> set[int]:
         """The ids of all losses, and of the effects beside them, which also match the lost frames."""
-        sides = [
-            side for one in (*self.impaired, *self.ports.values()) for side in (one.outgoing, one.incoming)
-        ]
+        places: list[ImpairedLink | Port] = [*self.impaired, *self.ports.values()]
+        sides = [side for place in places for side in (place.outgoing, place.incoming)]
         return {effect.id for side in sides if any(one.loss for one in side) for effect in side}
 
 
