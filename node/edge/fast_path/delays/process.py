@@ -27,7 +27,7 @@ from .lane import Lane, Stage
 from .queues import READ_MAX, FrameQueue, MessageReader
 
 REST_S = 0.00005
-"""The least sleep while frames come and go. A turn for each frame would starve their senders."""
+"""The least sleep while frames come and none is overdue. A turn for each frame would starve their senders."""
 GONE_MAX = 4096
 """The receivers that are remembered as gone. Their numbers are given out again much later."""
 CLOSING_S = 1.0
@@ -92,7 +92,9 @@ class DelayLine:
             if self._closing:
                 wakes_at = min(wakes_at, self._close_empty_lanes())
             wait_s = wakes_at - time.monotonic()
-            if has_read or wait_s <= REST_S:
+            if wait_s <= 0:
+                os.sched_yield()  # the receivers that it has just woken may wait for this processor
+            elif has_read or wait_s <= REST_S:
                 time.sleep(REST_S)
             else:  # epoll's own timeout has only milliseconds
                 select.select([self._epoll], [], [], None if wait_s == math.inf else wait_s)
