@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -88,6 +89,27 @@ def test_etcd_is_killed_and_comes_back(lossy: Cluster) -> None:
     states = [node["Status"]["State"] for node in engine("node-2").request_json("GET", "/nodes")]
     assert states == ["ready"] * 3
     assert CliRunner().invoke(cli, ["status", "--name", lossy.name], standalone_mode=False).return_value == 0
+
+
+def test_the_only_etcd_hangs_and_comes_back(lossy: Cluster) -> None:
+    (etcd,) = lossy.etcd
+    assert etcd is not None
+    idle = lossy.node_by_name("node-2").config
+    said_before = idle.log_path.read_text().count("store.away")
+    os.kill(etcd.pid, signal.SIGSTOP)
+    hangs_since = time.monotonic()
+    try:
+        with pytest.raises(EngineApiError) as refused:
+            overlay("during")
+        assert refused.value.status == 503
+        while idle.log_path.read_text().count("store.away") == said_before:
+            assert time.monotonic() - hangs_since < idle.idle_pause_s + TIMEOUT_S, (
+                "the idle host says nothing"
+            )
+            time.sleep(1)
+    finally:
+        os.kill(etcd.pid, signal.SIGCONT)
+    wait_until(lambda: _works(lambda: overlay(f"after-{time.monotonic_ns()}")))
 
 
 def _works(act: Callable[[], None]) -> bool:
