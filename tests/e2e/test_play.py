@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.processes import find_cluster_processes, is_stopped_by_signal, send_signal
-from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_running_cluster
+from shoal.cluster.record import NODES_MAX, Cluster, NodeEntry, cluster_names, require_running_cluster
 from shoal.engines.live import play as live
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.engines.simulator import play as simulated
@@ -203,7 +203,7 @@ def test_a_cluster_with_a_frozen_node_is_no_stage(cluster: Cluster) -> None:
 
 def test_what_no_cluster_can_play_starts_none(lab_home: Path) -> None:
     with pytest.raises(Unsupported, match=r'too many for one machine .*: "shoal sim" plays it'):
-        live.play(parse("title: a\nnodes: 51"))
+        live.play(parse(f"title: a\nnodes: {NODES_MAX + 1}"))
     assert not [name for name in cluster_names() if name.startswith("play-")]
 
 
