@@ -11,7 +11,7 @@ from tests.tools.bench.networks import Cluster, cluster
 from tests.tools.bench.versions import RELEASE
 
 HOSTS = "30"
-SETTLE_S = 5
+SETTLE_S = 10
 PERIOD_S, RELEASE_PERIOD_S = 30, 5
 """A round covers one period of a version's routine work: the renewal of leases in etcd, or the metrics."""
 

@@ -18,7 +18,7 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from shoal.cluster.record import require_running_cluster
+from shoal.cluster.record import load, require_running_cluster
 from tests.tools.bench.versions import CHECKOUT, Version
 
 VXLAN, CABLE, VDE = "10.0.5.2", "10.0.6.2", "10.0.7.2"
@@ -133,7 +133,7 @@ class Cluster:
     @property
     def pid(self) -> int:
         """The supervisor, from which the nodes and etcd descend."""
-        return require_running_cluster(self.name).supervisor.pid
+        return load(self.name).supervisor.pid  # also of the release, whose clusters commands refuse
 
     def underlay_address(self, host: int) -> str:
         """Return the address at which this machine reaches the published ports of a host."""
