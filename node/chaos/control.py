@@ -112,7 +112,8 @@ class FaultyControlHandler:
         return own_revision
 
     async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
-        _refuse_if_cut_off(self._table, sender, self._clock.now())
+        if sender not in suspects:  # the notice of a cut passes all faults (cut_peers.py)
+            _refuse_if_cut_off(self._table, sender, self._clock.now())
         return await self._inner.on_suspects(sender, suspects)
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes]:

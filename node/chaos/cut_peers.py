@@ -6,7 +6,7 @@ import math
 
 from shoal.system.machine import timeouts
 
-from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable
+from ..interfaces import Clock, ControlRpcTransport, NodeUnreachable
 from ..model.member import Member
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
@@ -80,6 +80,8 @@ class CutNotifier:
         self._changed = asyncio.Event()
         self._is_aware: dict[str, bool] = {}
         """The members that are cut off, and whether each knows it."""
+        self._have_same_faults: set[str] = set()
+        """The members that need no notice, as long as each fault that cuts them off is theirs too."""
         table.listeners.append(self._changed.set)
         cache.listeners.append(self._on_changes)
         probes.is_needed_by_faults = self._has_fault_that_needs_probes
@@ -114,7 +116,8 @@ class CutNotifier:
 
     def _find_cut_peers(self) -> None:
         table, now, before = self._table, self._clock.now(), self._is_aware
-        self._is_aware = {}
+        had_same_faults = self._have_same_faults
+        self._is_aware, self._have_same_faults = {}, set()
         if table.is_empty:
             return
         for name in self._cache.view.members:
@@ -123,8 +126,11 @@ class CutNotifier:
                 cut.fault.scope for port in ports for cut in faults_that_cut_off(table, name, now, port)
             ]
             if scopes and name != table.node:
-                has_own_fault = any(map(_is_on_both_sides, scopes))
-                self._is_aware[name] = before.get(name, has_own_fault)
+                if all(map(_is_on_both_sides, scopes)):
+                    self._have_same_faults.add(name)
+                    self._is_aware[name] = before.get(name, True)
+                else:
+                    self._is_aware[name] = before.get(name, False) and name not in had_same_faults
                 self._probes.doubt(name)
 
     async def _notify(self, name: str) -> None:
@@ -133,12 +139,11 @@ class CutNotifier:
             if (member := self._cache.view.members.get(name)) is None:
                 return
             self._is_aware[name] = True
+            self._probes.reachability.record_own_notice(name)
             try:
                 async with timeouts.timeout(TIMEOUT_S):
                     if await self._control.check_suspects(member.control_address, sender=me, suspects=[me]):
                         return
-            except NodeCutOff:
-                return  # by a fault of its own
             except NodeUnreachable, TimeoutError:
                 pass
             self._is_aware[name] = False

@@ -93,6 +93,8 @@ class PeerReachability:
         self._cut_mutually: set[str] = set()
         self._noticed: set[str] = set()
         """The members that have given notice of a cut. They call again when it ends."""
+        self._notified: set[str] = set()
+        """The members to which this node has given notice, and which wait for its call."""
         self._unreported: list[tuple[str, str]] = []
         """Events with the names of their members."""
         self._calls = asyncio.Semaphore(CALLS_AT_ONCE), asyncio.Semaphore(CALLS_AT_ONCE_IF_LARGE)
@@ -122,23 +124,32 @@ class PeerReachability:
         if name in self._misses and self._is_large:
             self._noticed.add(name)
 
+    def record_own_notice(self, name: str) -> None:
+        """Record that this node gives a member notice of a cut."""
+        self._notified.add(name)
+
     def record_answer(self, name: str) -> None:
         """Record that a member has answered, directly or through another member."""
         self._misses.pop(name, None)
-        self._noticed.discard(name)
-        self._cut_mutually.discard(name)
+        self._forget_cuts(name)
         if name in self.unreachable:
             del self.unreachable[name]
             self._is_healing = True
             self._announce("member.reachable", name)
 
     def _record_indirect_answer(self, name: str) -> None:
-        was_noticed = name in self._noticed
+        was_noticed, was_notified = name in self._noticed, name in self._notified
         self.record_answer(name)
+        if was_notified:
+            self._notified.add(name)
         if self._is_large and (was_noticed or self.is_cut_off(name)):
             self.suspect(name)  # the relay may only have heard of the cut later
             if was_noticed:
                 self._noticed.add(name)
+
+    def _forget_cuts(self, name: str) -> None:
+        for names in (self._noticed, self._notified, self._cut_mutually):
+            names.discard(name)
 
     def _record_miss(self, name: str) -> None:
         if name in self._misses and name not in self.unreachable:
@@ -171,8 +182,7 @@ class PeerReachability:
                 if isinstance(change.before, Member) and change.after is None:
                     for table in (self._misses, self._last_relay, self.unreachable):
                         table.pop(change.before.name, None)
-                    self._noticed.discard(change.before.name)
-                    self._cut_mutually.discard(change.before.name)
+                    self._forget_cuts(change.before.name)
 
     async def check_suspects(self) -> None:
         """Check the suspects in rounds, until cancelled."""
@@ -188,11 +198,12 @@ class PeerReachability:
 
     async def _check_once(self, rng: random.Random, *, is_full: bool) -> None:
         """Check the suspects. A full round also retries unreachable members, and asks random relays."""
-        self._end_mutual_cuts()
+        unsure = self._end_mutual_cuts()
         retried = SUSPECTS_MAX if self._is_healing and not self._is_large else RETRIES
-        retries = sample(rng, self.unreachable, retried) if is_full else []
+        retries = [*unsure, *(sample(rng, self.unreachable, retried) if is_full else [])]
         self._is_healing = False
-        suspects = [*retries, *(name for name in self._misses if name not in self.unreachable)]
+        reachable = (name for name in self._misses if name not in self.unreachable)
+        suspects = list(dict.fromkeys([*retries, *reachable]))
         if not (missing := await self._check_directly(suspects[:SUSPECTS_MAX], retries)):
             return
         trusted = [
@@ -226,18 +237,28 @@ class PeerReachability:
 
         A large swarm probes rarely, so this also suspects the members that are cut off now.
         """
+        unsure = self._end_mutual_cuts()
         if self._is_large:
-            self._end_mutual_cuts()
             cut = [name for name in self._cache.view.members if self.is_cut_off(name)]
             for name in cut:
                 self.suspect(name)
-        await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
+        await self._check_directly(list(dict.fromkeys([*unsure, *self.unreachable]))[:SUSPECTS_MAX], unsure)
 
-    def _end_mutual_cuts(self) -> None:
-        """Take the members back whose fault has ended together with this node's."""
-        for name in sorted(self._cut_mutually - self._noticed):
+    def _end_mutual_cuts(self) -> list[str]:
+        """Take the members back whose fault has ended together with this node's.
+
+        After a notice in either direction, the two sides have had different faults. Such members need a call,
+        and are returned.
+        """
+        unsure = []
+        for name in sorted(self._cut_mutually):
             if not self.is_cut_off(name):
-                self.record_answer(name)
+                self._cut_mutually.discard(name)
+                if name in self._noticed or name in self._notified:
+                    unsure.append(name)
+                else:
+                    self.record_answer(name)
+        return unsure
 
     async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> list[str]:
         """Check another member's suspects, and return those that this node does not reach either."""

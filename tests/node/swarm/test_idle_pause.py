@@ -147,3 +147,81 @@ def test_a_host_with_a_stalled_watch_learns_that_it_is_behind() -> None:
         assert world.running_agent(FOUR).metrics.read().revisions_behind
 
     play(scenario, nodes=4, idle_pause_s=RESTING)
+
+
+LEFT, RIGHT = (ONE, TWO, THREE), (FOUR, FIVE, "node-6")
+SPLIT, WHOLE = "123 123 123 456 456 456", " ".join(["123456"] * 6)
+
+
+@pytest.fixture
+def large_swarm(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Six hosts call each other as rarely as 200 do."""
+    monkeypatch.setattr(reachability, "FULL_SPEED_MEMBERS_MAX", 5)
+    monkeypatch.setattr(reachability, "SLOWDOWN_MIN", 16)
+
+
+def end_faults(world: World, *, mutual: bool) -> None:
+    for node in world.hosts:
+        faults, now = world.running_agent(node).faults, world.clock.now()
+        active = [seen.fault for seen in faults.list_active_faults(now)]
+        faults.end_faults([fault.id for fault in active if fault.scope.is_mutual == mutual], now)
+
+
+@pytest.mark.usefixtures("large_swarm")
+@pytest.mark.parametrize("mutual_ends_first", [True, False])
+def test_a_large_swarm_stays_apart_until_the_last_of_two_cuts_ends(mutual_ends_first: bool) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        close(world, groups=(LEFT, RIGHT))
+        await settle(world, 14)
+        for node in LEFT:
+            fault(world, node, Partition(), Plane.CONTROL, peers=RIGHT, for_s=600.0)
+        await settle(world, 1)
+        end_faults(world, mutual=mutual_ends_first)
+        for _ in range(20):
+            await settle(world, 1)
+            assert sides(world) == SPLIT
+        end_faults(world, mutual=not mutual_ends_first)
+        assert await seconds_until(world, WHOLE) < 2 * STEP_S
+
+    play(scenario, nodes=6, idle_pause_s=RESTING)
+
+
+@pytest.mark.usefixtures("large_swarm")
+@pytest.mark.parametrize("cut", [{"groups": (LEFT, RIGHT)}, {"on": LEFT, "peers": RIGHT}], ids=str)
+def test_a_large_swarm_heals_at_once_after_a_restart_during_the_cut(cut: dict) -> None:
+    async def scenario(world: World) -> None:
+        close(world, **cut)
+        await settle(world, 14)
+        await world.kill_node(FOUR)
+        await world.start(FOUR)
+        await settle(world, 14)
+        assert sorted(world.running_agent(FOUR).peers.unreachable) == list(LEFT)
+        for node in world.hosts:
+            heal(world, node)
+        await settle(world, STEP_S)
+        assert not [node for node in world.hosts if world.running_agent(node).peers.unreachable]
+
+    play(scenario, nodes=6, idle_pause_s=RESTING)
+
+
+@pytest.mark.usefixtures("large_swarm")
+@pytest.mark.parametrize(
+    "cut",
+    [
+        {"groups": ((ONE, TWO), (FOUR, FIVE))},
+        {"on": (ONE, TWO), "peers": (FOUR, FIVE)},
+        {"groups": (LEFT, RIGHT), "flap": 0.5},
+        {"on": LEFT, "peers": RIGHT, "flap": 3},
+    ],
+    ids=str,
+)
+def test_a_large_swarm_stays_whole_with_a_third_group_or_a_flapping_cut(cut: dict) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        close(world, **cut)
+        for _ in range(40):
+            await settle(world, 1)
+            assert sides(world) == WHOLE
+
+    play(scenario, nodes=6, idle_pause_s=RESTING)
