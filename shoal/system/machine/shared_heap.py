@@ -15,6 +15,7 @@ import ctypes
 import functools
 import gc
 import sys
+import sysconfig
 from collections.abc import Callable, Iterable
 from itertools import filterfalse
 from types import CodeType, FrameType
@@ -22,7 +23,8 @@ from types import CodeType, FrameType
 MANY_CHILDREN = 8
 _POOL_BYTES = 16_384
 """Python takes small objects from pools of this size. So long a run of adjacent blocks is no gap."""
-_GAPS_MAX = 100_000
+_FILL_BYTES_MAX = 32 << 20
+"""For each allocator. Another malloc, or Python's debug hooks, may never give adjacent blocks."""
 _BLOCK_HEADER_BYTES = 16
 
 
@@ -43,6 +45,8 @@ def is_one_of_many_children() -> bool:
 
 @functools.cache
 def _prepare_for_many_children() -> None:
+    if sysconfig.get_config_var("Py_GIL_DISABLED") or sysconfig.get_config_var("Py_DEBUG"):
+        return  # these builds have other rules for reference counts and for memory
     _make_immortal(list(sys.modules.values()))
     _fill_gaps("PyObject_Malloc", range(16, 513, 16))
     _fill_gaps("PyMem_RawMalloc", (4096, 2048, *range(1032, 0, -16)))
@@ -76,10 +80,14 @@ def _must_end(kind: type) -> bool:
 
 def _fill_gaps(allocator: str, sizes: Iterable[int]) -> None:
     """Allocate blocks of each size, and never free them, until they come from unused memory."""
+    if not hasattr(ctypes.pythonapi, allocator):
+        return
+    left = _FILL_BYTES_MAX
     allocate = ctypes.PYFUNCTYPE(ctypes.c_size_t, ctypes.c_size_t)((allocator, ctypes.pythonapi))
     for size in sizes:
         run_start = previous = 0
-        for _ in range(_GAPS_MAX):
+        while left > 0:
+            left -= size
             address = allocate(size)
             if not 0 < address - previous <= size + _BLOCK_HEADER_BYTES:
                 run_start = address

@@ -37,3 +37,31 @@ def copied_pages(children: int) -> int:
 def test_the_pages_of_modules_stay_shared_with_many_children() -> None:
     """If a new Python fails this, its functions for immortal objects have changed."""
     assert copied_pages(MANY_CHILDREN) < copied_pages(1) / 10
+
+
+UNUSUAL_PYTHON = """
+import ctypes, resource, sys, sysconfig
+from shoal.system.machine.shared_heap import MANY_CHILDREN, prepare_for_fork
+
+resource.setrlimit(resource.RLIMIT_AS, (512 << 20, 512 << 20))
+{change}
+prepare_for_fork(MANY_CHILDREN)
+print(sys._is_immortal(ctypes), resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "change", "is_immortal"),
+    [
+        (["-X", "dev"], "", True),
+        ([], "ctypes.pythonapi = ctypes.PyDLL('libm.so.6')", False),
+        ([], "sysconfig.get_config_vars()['Py_GIL_DISABLED'] = 1", False),
+    ],
+    ids=["debug allocator", "no symbols", "free-threaded"],
+)
+def test_an_unusual_python_is_safe(options: list[str], change: str, is_immortal: bool) -> None:
+    command = [sys.executable, *options, "-c", UNUSUAL_PYTHON.format(change=change)]
+    said, peak_mib = subprocess.run(command, capture_output=True, check=True, timeout=120).stdout.split()
+    assert (said == b"True") == is_immortal
+    assert int(peak_mib) < 250
