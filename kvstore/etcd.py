@@ -52,7 +52,7 @@ class EtcdStore:
         Each endpoint is "host:port". If there are several, their hosts must be IPv4 addresses.
         ``credentials()`` returns gRPC credentials, or None without TLS. When it returns a different object,
         the certificates have changed, and the client opens a new connection.
-        ``idle_pause_s`` is the least time between checks that a silent etcd still answers.
+        ``idle_pause_s`` is the least time between checks that a silent etcd still answers, until doubt().
         With ``watch_rest_s()``, a busy watch rests so long, and then joins revisions (watch_pacing.py).
         A connection is closed if etcd answers no ping within ``ping_s``.
         """
@@ -190,6 +190,11 @@ class EtcdStore:
             if connection is not None:
                 await connection.close()
 
+    def doubt(self) -> None:
+        """Have the watches check that etcd answers, in spite of ``idle_pause_s``."""
+        for watch in self._watches:
+            watch.doubt()
+
     def _current_connection(self) -> EtcdConnection:
         if self._closed:
             raise StoreUnavailable(f"the connection to {self._name} is closed")
@@ -199,6 +204,7 @@ class EtcdStore:
             self._connection = EtcdConnection(
                 self._target, self._name, self._timeout_s, credentials, self._quiet_s, self._ping_s
             )
+            self._connection.on_timeout = self.doubt
         return self._connection
 
     async def _newest_revision(self) -> int:

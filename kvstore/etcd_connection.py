@@ -89,6 +89,7 @@ class EtcdConnection:
         self._name = name
         self._timeout_s = timeout_s
         self._closed = False
+        self.on_timeout: Callable[[], None] = lambda: None
         self._sent = self._answered = 0
         """The numbers of the last call that was sent, and of the last that was answered."""
         self._answered_at = -math.inf
@@ -175,6 +176,7 @@ class EtcdConnection:
         if code is grpc.StatusCode.RESOURCE_EXHAUSTED and NO_SPACE in error_text(error):
             return EtcdOutOfSpace(f"{self._name} is full: {error_text(error)}")
         if code is grpc.StatusCode.DEADLINE_EXCEEDED or isinstance(error, TimeoutError):
+            self.on_timeout()
             return error_type(f"{self._name} did not answer within {self._timeout_s:g} s")
         return error_type(f"{self._name} cannot be reached: {error_text(error)}")
 

@@ -9,6 +9,7 @@ import contextlib
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from itertools import groupby
+from typing import Any
 
 import grpc.aio
 from aetcd import rpc
@@ -61,6 +62,8 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         self._unfinished: list[rpc.Event] = []
         self._reading: asyncio.Task[rpc.WatchResponse] | None = None
         self._ended: StoreError | None = None
+        self._doubted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        """Done if etcd has been doubted since its last message."""
 
     async def open(self, newest: Callable[[], Awaitable[int]]) -> None:
         """Open the watch on etcd, and wait until it is established. Raises StoreUnavailable.
@@ -89,6 +92,11 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         """Cancel the watch's stream, so that iterating raises ``error`` after the batches already queued."""
         self._ended = error
         self._call.cancel()
+
+    def doubt(self) -> None:
+        """Check that etcd answers after QUIET_S of silence, and not only after the longer ``quiet_s``."""
+        if not self._doubted.done():
+            self._doubted.set_result(None)
 
     async def __anext__(self) -> WatchEventBatch:
         while not self._batches:
@@ -139,7 +147,7 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         if self._reading is None:
             self._reading = asyncio.ensure_future(self._call.read())  # noqa: TID251 - its result is read
         reading = self._reading
-        await asyncio.wait([reading], timeout=self._quiet_s)
+        await self._wait_while_trusted(reading)
         try:
             if not reading.done():
                 await self._request_progress(reading)
@@ -153,7 +161,16 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
             self._ended = StoreUnavailable(f"the watch on etcd broke off: {error_text(error)}")
             raise self._ended from error
         self._reading = None
+        if self._doubted.done():
+            self._doubted = asyncio.get_running_loop().create_future()
         return response
+
+    async def _wait_while_trusted(self, reading: asyncio.Task[rpc.WatchResponse]) -> None:
+        """Wait for a message, or until the silence needs a check."""
+        await asyncio.wait([reading], timeout=QUIET_S)
+        if not reading.done() and self._quiet_s > QUIET_S:
+            ends: list[asyncio.Future[Any]] = [reading, self._doubted]
+            await asyncio.wait(ends, timeout=self._quiet_s - QUIET_S, return_when=asyncio.FIRST_COMPLETED)
 
     async def _request_progress(self, reading: asyncio.Task[rpc.WatchResponse]) -> None:
         """Check that etcd is alive: send it a progress request, and wait for any message on the stream.

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Any
+from weakref import WeakSet
 
 import msgspec
 
@@ -37,6 +38,8 @@ PING_S_PER_HOST = 0.15
 """etcd shares the machine with all hosts. A new connection would have to fetch all that was under way."""
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
+
+_open_stores: WeakSet[StallTolerantLeaseStore] = WeakSet()
 
 
 class LeaseRevocationInfo(msgspec.Struct, frozen=True):
@@ -99,14 +102,20 @@ def open_store(
     if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
         # The kernel closes the connection to a local etcd that ends. But a member can also lose its leader.
         pause_s = config.idle_pause_s if len(endpoints) == 1 else 0.0
-        return StallTolerantLeaseStore(
-            connect(idle_pause_s=pause_s),
-            endpoints,
-            config.directory / FOLDER,
-            lambda: os.getppid() == supervisor,
-            pause_s,
+        etcd = connect(idle_pause_s=pause_s)
+        store = StallTolerantLeaseStore(
+            etcd, endpoints, config.directory / FOLDER, lambda: os.getppid() == supervisor, pause_s
         )
+        store.on_doubt = etcd.doubt
+        _open_stores.add(store)
+        return store
     return connect()
+
+
+def doubt_stores() -> None:
+    """Have this process check its stores soon, because the supervisor has seen an etcd stall."""
+    for store in _open_stores:
+        store.doubt()
 
 
 class StallTolerantLeaseStore(StoreWrapper):
@@ -129,6 +138,13 @@ class StallTolerantLeaseStore(StoreWrapper):
         self._pause_s = min(pause_s, lease_ttl_margin_s() / 2)  # the rest of the margin is for stalls
         self._held: dict[int, _LeaseRenewalState] = {}
         self._tasks = TaskScope(report_unexpected_exception)
+        self.on_doubt: Callable[[], None] = lambda: None
+
+    def doubt(self) -> None:
+        """End the pause, so that the next renewal shows whether etcd answers."""
+        for held in self._held.values():
+            held.confirmed_at = -math.inf
+        self.on_doubt()
 
     async def grant(self, ttl_s: float) -> int:
         if self._is_supervised() and ttl_s > 0:
@@ -145,6 +161,7 @@ class StallTolerantLeaseStore(StoreWrapper):
 
     async def renew(self, lease: int) -> None:
         if (held := self._held.get(lease)) is None:
+            self.on_doubt()  # there may be no supervisor that would tell of a stall
             return await self._inner.renew(lease)
         if held.ticks >= TICKS or not self._is_supervised():
             raise LeaseExpired(lease)

@@ -32,6 +32,7 @@ FIXED = {
         "shoal/databases/drivers/zookeeper.py SESSION_S",
     ),
     "the work goes on after it": (
+        "kvstore/etcd_watch.py QUIET_S",
         "kvstore/group_commit.py WAIT_S_MAX",
         "node/chaos/cut_peers.py WAIT_MIN_S",
         "node/edge/fast_path/client.py BLOCK_S",

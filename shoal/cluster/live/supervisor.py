@@ -36,6 +36,7 @@ from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
 from shoal.cluster.live.services import ClusterServices
 from shoal.cluster.live.start_queue import NodeStartQueue
 from shoal.cluster.live.startup_progress import StartupProgressPipe
+from shoal.cluster.live.store_stalls import StoreStallWatcher
 from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
 from shoal.cluster.locks import lock_cluster_directory
 from shoal.cluster.processes import fork, identify_process, send_signal
@@ -73,6 +74,7 @@ class LiveClusterSupervisor:
         self.store = self.services.store
         self.children: dict[int, NodeEntry] = {}
         self.leases = DeadNodeLeaseRevoker(self._close_inherited_descriptors)
+        self.stalls = StoreStallWatcher(cluster)
         self.is_record_saved = True
         self.starts = NodeStartQueue()
         self.has_started = self.stopping = self.is_resuming = False
@@ -257,6 +259,8 @@ class LiveClusterSupervisor:
             if self.services.restart_children() or not self.is_record_saved:
                 self._save_and_announce_cluster_state()
             timers = self.services.seconds_until_restarts + ([] if self.is_record_saved else [SAVE_AGAIN_S])
+            if (look_s := self.stalls.look()) is not None:
+                timers.append(look_s)
             for key, _ in self.selector.select(min(timers, default=None)):
                 key.data()
 

@@ -1,0 +1,35 @@
+"""Resting hosts call etcd rarely, and yet notice soon that it has stopped."""
+
+import signal
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import delete, start
+from shoal.cluster.processes import send_signal
+from shoal.system.machine import timeouts
+from tests.support.waiting import wait_until
+
+pytestmark = pytest.mark.long
+
+NAME = "stalled"
+FIRST_RENEWAL_S = 25
+"""The hosts renew their leases in etcd only after this, and check their watches even later."""
+
+
+def test_idle_hosts_notice_that_the_only_etcd_is_frozen(lab_home: Path) -> None:
+    cluster = start(ClusterOptions(name=NAME, nodes=2), lambda _: None)
+
+    def all_have_logged(event: str) -> bool:
+        return all(event in node.config.log_path.read_text() for node in cluster.nodes)
+
+    try:
+        assert send_signal(cluster.etcd[0], signal.SIGSTOP)
+        deadline = timeouts.Deadline(FIRST_RENEWAL_S)
+        wait_until(lambda: deadline.is_over() or all_have_logged("etcd has gone silent"))
+        assert all_have_logged("etcd has gone silent")
+        wait_until(lambda: all_have_logged("member.store_away"))
+    finally:
+        send_signal(cluster.etcd[0], signal.SIGCONT)
+        delete(NAME)
