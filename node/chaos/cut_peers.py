@@ -84,6 +84,7 @@ class CutNotifier:
         """The members that need no notice, as long as each fault that cuts them off is theirs too."""
         table.listeners.append(self._changed.set)
         cache.listeners.append(self._on_changes)
+        probes.reachability.gets_notices = True
         probes.is_needed_by_faults = self._has_fault_that_needs_probes
 
     def _has_fault_that_needs_probes(self) -> bool:

@@ -151,10 +151,6 @@ class Membership:
         view = self._cache.view
         return record.name in view.members and record.id not in view.former_nodes
 
-    def is_member_alive(self, name: str) -> bool:
-        """Return whether the named node is a live member of the swarm."""
-        return name in self._cache.view.members
-
     async def register_as_member(self, lease_s: float) -> None:
         """Register this node as a live swarm member in the store, under a new lease of ``lease_s`` seconds.
 

@@ -19,7 +19,7 @@ from ..interfaces import Clock, ControlRpcTransport, NodeUnreachable
 from ..model.member import Member, NodeRecord
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
-from .reachability import PeerReachability, sample, slowdown
+from .reachability import PeerReachability, sample
 from .roll_call import QuorumProber
 
 PROBE_INTERVAL_S = 1.0
@@ -122,7 +122,7 @@ class MemberProber:
             self._is_looked_at = False
             for other in members:
                 await self._probe_and_record(other, clock)
-            if extra_s := PROBE_INTERVAL_S * (slowdown(len(self._cache.view.members)) - 1):
+            if extra_s := PROBE_INTERVAL_S * (self.reachability.slowdown - 1):
                 await clock.sleep(extra_s)
 
     def _wants_random_probes(self) -> bool:

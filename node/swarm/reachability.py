@@ -13,7 +13,7 @@ member's lease would show whether it lives. The timeout also grows with the mach
 
 In a large swarm, a call for each pair of nodes would overload the one machine that they share, and the
 timeouts would cause further calls. So there a node calls nobody of whom a fault has told it already, and a
-timeout ends the suspicion.
+timeout ends the suspicion. That needs the notices of chaos/cut_peers.py, which simulated nodes do not send.
 """
 
 import asyncio
@@ -46,16 +46,6 @@ FULL_SPEED_MEMBERS_MAX = 50
 CALLS_AT_ONCE_IF_LARGE, SLOWDOWN_MIN = 2, 4
 
 
-def slowdown(members: int) -> int:
-    """Return the factor by which a large swarm makes fewer calls to random members.
-
-    Those calls need new connections, and all hosts share one machine. Direct checks never slow down.
-    """
-    if members <= FULL_SPEED_MEMBERS_MAX:
-        return 1
-    return max(SLOWDOWN_MIN, round((members / FULL_SPEED_MEMBERS_MAX) ** 2))
-
-
 class NoAnswer(Enum):
     """Says what it means that a member has not answered a check."""
 
@@ -86,6 +76,8 @@ class PeerReachability:
         """For each member that was reached indirectly, the member through which that worked."""
         self._has_suspects = asyncio.Event()
         self._is_healing = False
+        self.gets_notices = False
+        """Whether the members give notice of their cuts."""
         self.is_cut_off: Callable[[str], bool] = lambda name: False
         """Says whether a call to a member would fail before it leaves this node."""
         self.is_cut_mutual: Callable[[str], bool] = lambda name: False
@@ -102,7 +94,17 @@ class PeerReachability:
 
     @property
     def _is_large(self) -> bool:
-        return len(self._cache.view.members) > FULL_SPEED_MEMBERS_MAX
+        return self.gets_notices and len(self._cache.view.members) > FULL_SPEED_MEMBERS_MAX
+
+    @property
+    def slowdown(self) -> int:
+        """The factor by which a large swarm makes fewer calls to random members.
+
+        Those calls need new connections, and all hosts share one machine. Direct checks never slow down.
+        """
+        if not self._is_large:
+            return 1
+        return max(SLOWDOWN_MIN, round((len(self._cache.view.members) / FULL_SPEED_MEMBERS_MAX) ** 2))
 
     @property
     def call_limit(self) -> asyncio.Semaphore:
@@ -190,7 +192,7 @@ class PeerReachability:
         rng = random.Random(self._node)  # draws from the node's rng would change the ids that a seed gives
         for number in itertools.count(1):
             next_round_at = self._clock.now() + rng.uniform(*ROUND_S)
-            await self._check_once(rng, is_full=number % slowdown(len(self._cache.view.members)) == 0)
+            await self._check_once(rng, is_full=number % self.slowdown == 0)
             await self._clock.sleep(max(0.0, next_round_at - self._clock.now()))
             if not self._misses:
                 self._has_suspects.clear()

@@ -94,7 +94,7 @@ def test_a_silent_host_is_dropped_when_its_lease_ends(verb: str) -> None:
         if (ending := getattr(world, verb)(FOUR)) is not None:
             await ending
         await settle(world, 3.1)
-        assert not world.running_agent(ONE).membership.is_member_alive(FOUR)
+        assert FOUR not in world.running_agent(ONE).swarm_cache.view.members
 
     play(scenario, nodes=4, idle_pause_s=RESTING)
 
@@ -225,3 +225,13 @@ def test_a_large_swarm_stays_whole_with_a_third_group_or_a_flapping_cut(cut: dic
             assert sides(world) == WHOLE
 
     play(scenario, nodes=6, idle_pause_s=RESTING)
+
+
+@pytest.mark.usefixtures("large_swarm")
+def test_a_large_simulated_swarm_probes_at_full_speed_because_nobody_gives_notice() -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        close(world, on=(FIVE,))
+        assert await seconds_until(world, "12346 12346 12346 12346 5 12346") < 15
+
+    play(scenario, nodes=6)

@@ -237,4 +237,4 @@ def test_large_groups_heal_without_a_call_for_each_pair(still_cut: tuple[str, ..
         await settle(world, 10)
         assert [len(known_boxes(world, node)) for node in names] == [16] * 16
 
-    play(scenario, nodes=16)
+    play(scenario, nodes=16, idle_pause_s=60.0)
