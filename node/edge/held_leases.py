@@ -34,7 +34,7 @@ from ..tasks import TaskScope, report_unexpected_exception
 FOLDER = "leases"
 """A folder in the node's directory, with a LeaseRevocationInfo file named PID-LEASE for each lease."""
 RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.015
-PING_S_PER_HOST = 0.15
+PATIENT_HOSTS_MIN, PING_S_PER_HOST = 51, 0.15
 """etcd shares the machine with all hosts. A new connection would have to fetch all that was under way."""
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
@@ -80,6 +80,12 @@ def watch_rest_s(config: NodeConfig) -> float:
     return REST_S_PER_HOST * len(config.neighbors)
 
 
+def ping_timeout_s(config: NodeConfig) -> float:
+    """Return after how long a node leaves a silent member of etcd, which grows in a large cluster."""
+    hosts = len(config.neighbors) + 1
+    return PING_S_PER_HOST * hosts if hosts >= PATIENT_HOSTS_MIN else PING_S
+
+
 def open_store(
     config: NodeConfig, endpoints: tuple[str, ...], credentials: Callable[[], Any], supervisor: int
 ) -> Store:
@@ -89,13 +95,12 @@ def open_store(
     one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
     because the machine is overloaded.
     """
-    ping_s = max(PING_S, PING_S_PER_HOST * len(config.neighbors))
     connect = partial(
         EtcdStore,
         endpoints,
         credentials=credentials,
         watch_rest_s=partial(watch_rest_s, config),
-        ping_s=ping_s,
+        ping_s=ping_timeout_s(config),
     )
     first, _, third, _ = config.underlay_address.split(".")
     block = f"{first}.0.{third}"  # the stores lie there also for the hosts in 127.1.K.0/24

@@ -37,7 +37,9 @@ PAUSE_FIRST_S = 0.1
 PAUSE_MAX_S = 2.0
 KEEPALIVE_S = 10
 HOSTS_PER_TIMEOUT = 10
-"""For so many hosts, the broker gets ANSWER_S and KEEPALIVE_S once more: it runs after all of them."""
+"""For so many hosts, the broker gets ANSWER_S once more: it runs after all of them."""
+HOSTS_MAX_AT_FULL_PACE = 50
+"""Beyond these, KEEPALIVE_S grows in the same way, so the broker reports a frozen host later."""
 FAREWELL_S = 0.5
 """How long a stopping node still publishes waiting events, and how long it then waits for the broker."""
 AT_LEAST_ONCE = 1
@@ -60,6 +62,8 @@ class MqttTelemetryPublisher:
         self._away = False
         self._broker = config.broker
         self._timeout_factor = 1 + len(config.neighbors) // HOSTS_PER_TIMEOUT
+        is_large = len(config.neighbors) >= HOSTS_MAX_AT_FULL_PACE
+        self._keepalive_s = KEEPALIVE_S * (self._timeout_factor if is_large else 1)
         self._name = f"{config.cluster}/{config.name}"
         self._clock = clock
         self.reporter = TelemetryReporter(config, sortable_timestamp(clock.wall()))
@@ -127,7 +131,7 @@ class MqttTelemetryPublisher:
             self._broker,
             identifier=f"shoal/{self._name}",
             will=aiomqtt.Will(will.topic, will.payload, AT_LEAST_ONCE, will.retain),
-            keepalive=KEEPALIVE_S * self._timeout_factor,
+            keepalive=self._keepalive_s,
             timeout=ANSWER_S * self._timeout_factor * timeouts.timeout_scale_factor(),
         )
 
