@@ -1,6 +1,7 @@
 """Resting hosts call etcd rarely, and yet notice soon that it has stopped."""
 
 import signal
+import time
 from pathlib import Path
 
 import pytest
@@ -14,8 +15,8 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.long
 
 NAME = "stalled"
-FIRST_RENEWAL_S = 25
-"""The hosts renew their leases in etcd only after this, and check their watches even later."""
+NOTICE_S = 7
+"""Twice the time that it takes. By themselves, the hosts would call etcd only after 30 seconds."""
 
 
 def test_idle_hosts_notice_that_the_only_etcd_is_frozen(lab_home: Path) -> None:
@@ -25,8 +26,9 @@ def test_idle_hosts_notice_that_the_only_etcd_is_frozen(lab_home: Path) -> None:
         return all(event in node.config.log_path.read_text() for node in cluster.nodes)
 
     try:
+        time.sleep(cluster.nodes[0].config.lease_s)  # until the last calls of the start are over
         assert send_signal(cluster.etcd[0], signal.SIGSTOP)
-        deadline = timeouts.Deadline(FIRST_RENEWAL_S)
+        deadline = timeouts.Deadline(NOTICE_S)
         wait_until(lambda: deadline.is_over() or all_have_logged("etcd has gone silent"))
         assert all_have_logged("etcd has gone silent")
         wait_until(lambda: all_have_logged("member.store_away"))
