@@ -85,7 +85,7 @@ class CellTable:
                 cell = self._cells.pop(oldest)
             else:
                 return None
-            self._accounts[cell], self._read[cell] = account, cell_at(self._numbers, cell).tolist()
+            self._accounts[cell], self._read[cell] = account, list(cell_at(self._numbers, cell))
             account.share_queue(self._numbers, cell * _FIELDS + Field.EMPTY_AT)
         self._cells[account] = cell
         self._stated.add(account)
@@ -102,7 +102,7 @@ class CellTable:
             return delays
         self._changes = self._numbers[CHANGES]
         for cell, account in self._accounts.items():
-            before, now = self._read[cell], cell_at(self._numbers, cell).tolist()
+            before, now = self._read[cell], list(cell_at(self._numbers, cell))
             if now == before:
                 continue
             self._read[cell] = now

@@ -90,7 +90,11 @@ class QueueRules:
     def _add_target(self, family: str, chain: str, queue: int) -> None:
         """Add the target NFQUEUE of iptables to a chain. The nft command has no words for it."""
         options = struct.pack("=H6x", queue)
-        target = [(_TARGET_NAME, "NFQUEUE"), (_TARGET_REVISION, 0), (_TARGET_INFO, options)]
+        target: netlink.Attributes = [
+            (_TARGET_NAME, "NFQUEUE"),
+            (_TARGET_REVISION, 0),
+            (_TARGET_INFO, options),
+        ]
         rule: netlink.Attributes = [
             (_RULE_TABLE, "delays"),
             (_RULE_CHAIN, chain),

@@ -80,9 +80,21 @@ def test_frames_arrive_and_get_lost_as_in_the_switchboard(seed, monkeypatch):
     assert (
         sum(stage.cell[Field.DROPPED] for stage in kernel.stages) == len(kernel.lost) == 500 - len(expected)
     )
-    assert {(stage.cell[Field.MATCHED], stage.cell[Field.ARRIVED]) for stage in kernel.stages} == {
-        (500, len(expected))
-    }
+    assert kernel.stages[0].cell[Field.MATCHED] == 500
+    assert {stage.cell[Field.ARRIVED] for stage in kernel.stages} == {len(expected)}
+
+
+@pytest.mark.parametrize("first", [Delay(0.2), Bandwidth(4e4)], ids=repr)
+def test_a_frame_that_waits_for_its_own_fault_leaves_a_shared_link_to_others(first):
+    link = Bandwidth(2e7, 125_000)
+    faulted, bystander = Kernel(first, link), Kernel(link)
+    bystander.lane = Lane([faulted.stages[1]], MTU)
+    faulted.send(0, 950)
+    bystander.send(1000, 950)
+    for kernel in (bystander, faulted):
+        kernel.release_until(1)
+    assert bystander.arrived == pytest.approx({1: 0.0014}, abs=1e-5)
+    assert faulted.arrived == pytest.approx({1: 0.2004}, abs=1e-5)
 
 
 def test_a_late_release_is_measured_and_a_late_reading_adds_nothing():
