@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ...keeper.nftables import NftCommandRunner
 from ...model.flows import Sighting
+from ...wire import ethernet
 from .ports import TABLE
 
 FLOWS_MAX = 8192
@@ -52,6 +53,11 @@ class _CountingSet(NamedTuple):
     @property
     def name(self) -> str:
         return f"{self.chain}_{self.family}_{self.port or 'any'}"
+
+    @property
+    def header_bytes(self) -> int:
+        """What the kernel counts beside each IP packet: at the delay line's exit, the Ethernet header."""
+        return ethernet.HEADER_BYTES if self.interface == _RECEIVER else 0
 
     def set_command(self) -> str:
         address = "ipv4_addr" if self.family == "ip" else "ipv6_addr"
@@ -123,8 +129,8 @@ class KernelFlowCounter:
     def read(self) -> tuple[float, list[tuple[Any, ...]] | None]:
         """Return a time.monotonic(), and the totals at that time; None for them if they are incomplete.
 
-        A row has the fields of AddressedFlow, with an interface's name and with addresses as text, and then
-        the number of bytes, or of lost packets. Raises OSError.
+        A row has the fields of AddressedFlow, with an interface's name and with addresses as text. Then come
+        the name of the set, and the number of bytes, or of lost packets. Raises OSError.
         """
         if self.is_on and time.monotonic() > self._reading[0] + FRESH_S:
             at, sets = time.monotonic(), [list(self._read_set(counting)) for counting in _SETS]
@@ -137,8 +143,9 @@ class KernelFlowCounter:
         for place, source, destination, port, packets, size in _ELEMENT.findall(listed):
             interface = self._receiver_name(int(place, 16)) if place.startswith("0x") else place.strip('"')
             ports = (int(port), 0) if counting.port == "sport" else (0, int(port or 0))
-            amount = int(packets if counting.sighting == "lost" else size)
-            yield counting.sighting, interface, source, destination, *ports, amount
+            ip_bytes = int(size) - int(packets) * counting.header_bytes
+            amount = int(packets) if counting.sighting == "lost" else ip_bytes
+            yield counting.sighting, interface, source, destination, *ports, counting.name, amount
 
     def _receiver_name(self, number: int) -> str:
         with suppress(OSError):  # it has gone

@@ -1,6 +1,7 @@
 """The node's side of counting.py: asks for the kernel's counts, and passes them on to the node's meter."""
 
 import math
+from collections import Counter
 from collections.abc import Callable
 from time import monotonic
 from typing import Any
@@ -55,13 +56,14 @@ class FastPathFlowReader:
             self._meter.forget_fast_path_counts()
             return
         before, self._totals = self._totals, {tuple(row[:-1]): row[-1] for row in rows}
-        grown = {}
+        grown: Counter[AddressedFlow] = Counter()
         for key, total in self._totals.items():
-            sighting, interface, source, destination, *ports = key
+            # A flow is in two sets if some of its frames were delayed, and others were not.
+            sighting, interface, source, destination, *ports, _set_name = key
             earlier, end = before.get(key, 0), self._wires.ends.get(self._wires.numbers.get(interface, 0))
             if end is not None and total != earlier:
                 flow = AddressedFlow(sighting, end.port, parse_ip(source), parse_ip(destination), *ports)
-                grown[flow] = total - earlier if total > earlier else total  # an idle element expires
+                grown[flow] += total - earlier if total > earlier else total  # an idle element expires
         self._meter.add_fast_path_counts(grown, max(0.0, monotonic() - at))
 
     def close(self) -> None:
