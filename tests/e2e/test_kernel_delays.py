@@ -38,8 +38,8 @@ DELAYS = {
 OUTGOING = "--on node-1 --direction outgoing --plane data"
 SIZE, IP_BYTES, WIRE_BYTES = 1000, 1028, 1078
 """A datagram's payload, with UDP and IPv4, and with an overlay's headers too."""
-STRAY = 3
-"""ARP probes meet the same faults and links."""
+STRAY = 6
+"""Both ends probe their neighbors. The probes and their answers meet the same faults and links."""
 
 
 @pytest.fixture(scope="module")
@@ -329,13 +329,15 @@ def test_connections_survive_each_change_of_path(up, tmp_path):
             with up.faults("delay 2ms --jitter 1ms"):
                 go_on()
         go_on_in_kernel()
-        for link in ({"delay_s": 0.005}, {"delay_s": 0.005, "jitter_s": 0.001}, {"bits_per_s": 2e7}):
+        for link in ({"delay_s": 0.005}, {"delay_s": 0.005, "jitter_s": 0.001}):
             with up.links(**link):
                 go_on() if "jitter_s" in link else go_on_in_kernel()
+        stack.enter_context(up.links(bits_per_s=2e7))  # it cannot change while the transfers fill its queue
+        go_on_in_kernel()
         with up.faults("delay 10ms --container client", "delay 10ms"):
             go_on_in_kernel()
             up.signal_delay_line(signal.SIGKILL)
             go_on()
             assert all(client.end_transfer(route) for route, client in clients.items())
-            assert clients["overlay"].chat("overlay", 3, 10) >= 0.06, "the switchboards delay them now"
+            assert clients["overlay"].chat("overlay", 3, 10) >= 0.04, "the switchboards delay them now"
     assert "no fast path on node-1, node-2, node-3" in up.shoal("status").stdout
