@@ -30,13 +30,14 @@ def fetch_services(managers: Sequence[EngineClient]) -> list[dict[str, Any]]:
 
 def _service_json(service: Service, tasks: list[Task], names: dict[str, str]) -> dict[str, Any]:
     own = [task for task in tasks if task.service_id == service.id and task.status.state == "running"]
+    counts = Counter(names.get(task.node_id, "?") for task in own)
     return {
         "name": service.spec.name,
         "mode": next(iter(service.spec.mode)).lower(),
         "running": service.service_status.running_tasks,
         "desired": service.service_status.desired_tasks,
         "image": service.spec.task_template.container_spec.image.partition("@")[0],
-        "nodes": dict(sorted(Counter(names.get(task.node_id, "?") for task in own).items())),
+        "nodes": {name: counts[name] for name in sorted(counts, key=lambda name: (len(name), name))},
         "update": service.update_status.state,
     }
 
