@@ -50,8 +50,6 @@ METRICS_PORT = 9323
 """Prometheus reads metrics here; dockerd uses the same port."""
 WAS_PAUSED = signal.SIGURG
 """Tells a node that a fault has frozen it, and not a busy machine."""
-STORE_IS_STALLED = signal.SIGWINCH
-"""Tells a node to check its store now. A node that has no handler yet ignores this signal."""
 
 POOL_BITS_MAX = 20
 """A pool has at most about a million subnets."""

@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import math
 import os
+import signal
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -36,6 +37,8 @@ FOLDER = "leases"
 RESTING_HOSTS_MIN, REST_S_PER_HOST = 16, 0.015
 PATIENT_HOSTS_MIN, PING_S_PER_HOST = 51, 0.15
 """etcd shares the machine with all hosts. A new connection would have to fetch all that was under way."""
+STORE_IS_STALLED = signal.SIGWINCH
+"""Tells a node to check its store now. A node that has no handler yet ignores this signal."""
 TICKS = 10
 """A TTL is measured as this many sleeps, so that a stall of any length counts as only one sleep."""
 

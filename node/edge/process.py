@@ -23,7 +23,7 @@ from shoal.system.linux import syscalls
 from shoal.system.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
-from ..config import STORE_IS_STALLED, WAS_PAUSED, LanNeighborAddresses, NodeConfig
+from ..config import WAS_PAUSED, LanNeighborAddresses, NodeConfig
 from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
@@ -41,7 +41,7 @@ from .grpc.control import GrpcControlTransport, NodeService
 from .grpc.server import RpcServer
 from .grpc_services import make_operator_services
 from .heap_trimming import HeapTrimmer
-from .held_leases import doubt_stores, open_store
+from .held_leases import STORE_IS_STALLED, doubt_stores, open_store
 from .http.compose_builds import InlineDockerfileGuard
 from .http.engine_server import Application, HttpServer
 from .http.join_client import ensure_joined

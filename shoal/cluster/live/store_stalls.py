@@ -8,8 +8,8 @@ import time
 
 from shoal.cluster.processes import send_signal
 from shoal.cluster.record import Cluster
-from shoal.node.config import STORE_IS_STALLED
 from shoal.node.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
+lazy from shoal.node.edge.held_leases import STORE_IS_STALLED
 
 LOOK_S = 0.5
 """A stall shows within two looks, which is the interval at which a node that does not rest checks etcd."""
