@@ -40,6 +40,9 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
     peers.is_cut_mutual = lambda name: any(
         _is_on_both_sides(cut.fault.scope) for cut in faults_that_cut_off(table, name, clock.now())
     )
+    peers.list_bridges = lambda: [
+        name for seen in table.list_active_faults(clock.now()) for name in seen.fault.scope.bridges
+    ]
     peers.listeners.append(on_reachability_changed)
     table.listeners.append(changed.set)
     ends_at = math.inf

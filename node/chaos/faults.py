@@ -108,6 +108,8 @@ class Scope:
     """Whether every host gets this fault. The real machine then has it too, as if it were one more host."""
     is_mutual: bool = False
     """Whether each of the peers gets this fault too, towards this node."""
+    bridges: tuple[str, ...] = ()
+    """In a large swarm: a few nodes that reach both this node and its peers."""
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:

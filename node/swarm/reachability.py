@@ -28,21 +28,19 @@ from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable
 from ..model.member import Member
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
+from .sizes import FULL_SPEED_MEMBERS_MAX, RELAYS
 
 ROUND_S = 0.5, 1.0
 """The range of a round's duration. With a fixed one, all rounds could meet one phase of a flapping cut."""
 MISSES_MAX = 13
 """So many rounds take about 10 seconds. Rounds are counted, because time also passes in a stall."""
 TIMEOUT_S = 1.5
-RELAYS = 3
-"""The number of random members that a round asks to check the suspects (memberlist: IndirectChecks)."""
 SUSPECTS_MAX = 256
 """The most members that one round checks."""
 RETRIES = 3
 """The unreachable members that a round checks. Once one is back, the next round checks them all."""
 CALLS_AT_ONCE = 16
 """The most checks in flight, because each may need a TLS handshake."""
-FULL_SPEED_MEMBERS_MAX = 50
 CALLS_AT_ONCE_IF_LARGE, SLOWDOWN_MIN = 2, 4
 
 
@@ -78,6 +76,8 @@ class PeerReachability:
         self._is_healing = False
         self.gets_notices = False
         """Whether the members give notice of their cuts."""
+        self.list_bridges: Callable[[], Iterable[str]] = tuple
+        """Returns the members that faults name as reaching both sides of their cuts."""
         self.is_cut_off: Callable[[str], bool] = lambda name: False
         """Says whether a call to a member would fail before it leaves this node."""
         self.is_cut_mutual: Callable[[str], bool] = lambda name: False
@@ -216,6 +216,7 @@ class PeerReachability:
         drawn = sample(rng, trusted, RELAYS) if is_full else []
         if is_last_chance and not is_full:  # always the same ones, so a repeat needs no new connections
             drawn = sample(random.Random(self._node), trusted, RELAYS)
+        proven.update(self.list_bridges() if self._is_large else ())
         if not is_full and not is_last_chance:
             proven.clear()
         relays = list(dict.fromkeys([*(name for name in trusted if name in proven), *drawn]))

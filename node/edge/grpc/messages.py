@@ -211,6 +211,7 @@ def _fault_scope_to_protobuf(scope: Scope) -> Any:
         hosts=scope.hosts,
         is_on_all_hosts=scope.is_on_all_hosts,
         is_mutual=scope.is_mutual,
+        bridges=scope.bridges,
     )
 
 
@@ -232,6 +233,7 @@ def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
         tuple(message.hosts),
         message.is_on_all_hosts,
         message.is_mutual,
+        tuple(message.bridges),
     )
 
 

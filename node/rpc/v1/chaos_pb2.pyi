@@ -86,7 +86,7 @@ class InjectRequest(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
 
 class Scope(_message.Message):
-    __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts", "is_on_all_hosts", "is_mutual")
+    __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts", "is_on_all_hosts", "is_mutual", "bridges")
     PEERS_FIELD_NUMBER: _ClassVar[int]
     DIRECTION_FIELD_NUMBER: _ClassVar[int]
     PLANES_FIELD_NUMBER: _ClassVar[int]
@@ -98,6 +98,7 @@ class Scope(_message.Message):
     HOSTS_FIELD_NUMBER: _ClassVar[int]
     IS_ON_ALL_HOSTS_FIELD_NUMBER: _ClassVar[int]
     IS_MUTUAL_FIELD_NUMBER: _ClassVar[int]
+    BRIDGES_FIELD_NUMBER: _ClassVar[int]
     peers: _containers.RepeatedScalarFieldContainer[str]
     direction: Direction
     planes: _containers.RepeatedScalarFieldContainer[Plane]
@@ -109,7 +110,8 @@ class Scope(_message.Message):
     hosts: _containers.RepeatedScalarFieldContainer[str]
     is_on_all_hosts: bool
     is_mutual: bool
-    def __init__(self, peers: _Optional[_Iterable[str]] = ..., direction: _Optional[_Union[Direction, str]] = ..., planes: _Optional[_Iterable[_Union[Plane, str]]] = ..., networks: _Optional[_Iterable[str]] = ..., containers: _Optional[_Iterable[str]] = ..., to: _Optional[_Iterable[str]] = ..., protocols: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., hosts: _Optional[_Iterable[str]] = ..., is_on_all_hosts: _Optional[bool] = ..., is_mutual: _Optional[bool] = ...) -> None: ...
+    bridges: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, peers: _Optional[_Iterable[str]] = ..., direction: _Optional[_Union[Direction, str]] = ..., planes: _Optional[_Iterable[_Union[Plane, str]]] = ..., networks: _Optional[_Iterable[str]] = ..., containers: _Optional[_Iterable[str]] = ..., to: _Optional[_Iterable[str]] = ..., protocols: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., hosts: _Optional[_Iterable[str]] = ..., is_on_all_hosts: _Optional[bool] = ..., is_mutual: _Optional[bool] = ..., bridges: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Partition(_message.Message):
     __slots__ = ("mode", "flows", "period_s")

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from shoal.node.chaos import kinds
 from shoal.node.chaos.faults import (
     GOSSIP_PORT,
+    PEERS_MAX,
     SWARM_PORT,
     Direction,
     FaultInjectionRequest,
@@ -15,6 +16,7 @@ from shoal.node.chaos.faults import (
 )
 from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
+from shoal.node.swarm.sizes import FULL_SPEED_MEMBERS_MAX, RELAYS
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
@@ -70,6 +72,7 @@ def fault_injection_requests(
         for node in nodes:  # see Scope.selects_containers_and_peers
             yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
         return
+    needs_bridges = FULL_SPEED_MEMBERS_MAX < len(nodes) <= PEERS_MAX  # only the simulator has more
     peers_of = {node: set(peers or nodes) for node, peers, _ in ends}
     for node, peers, direction in ends:
         containers = tuple(name for name in step.containers if node in homes.get(name, ()))
@@ -82,9 +85,35 @@ def fault_injection_requests(
         is_mutual = bool(others) and all(node in peers_of.get(peer, ()) for peer in others)
         is_on_all = not node_groups_of(step)
         scope = Scope(
-            others, way, planes, step.networks, *packets, is_on_all_hosts=is_on_all, is_mutual=is_mutual
+            others,
+            way,
+            planes,
+            step.networks,
+            *packets,
+            is_on_all_hosts=is_on_all,
+            is_mutual=is_mutual,
+            bridges=_find_bridges(node, nodes, peers_of) if needs_bridges else (),
         )
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
+
+
+def _find_bridges(node: str, nodes: Sequence[str], peers_of: Mapping[str, set[str]]) -> tuple[str, ...]:
+    """Return a few hosts that a fault leaves connected to ``node``, and together to most of its peers."""
+
+    def is_cut(one: str, other: str) -> bool:
+        return other in peers_of.get(one, ()) or one in peers_of.get(other, ())
+
+    unreached, bridges = peers_of[node] & {*nodes}, list[str]()
+    # Hosts with the same peers as this one would bring it no further.
+    near = [one for one in nodes if peers_of.get(one) != peers_of[node] and not is_cut(node, one)]
+    while near and unreached and len(bridges) < RELAYS:
+        best = max(near, key=lambda one: len(unreached - peers_of.get(one, set())))
+        reached = {peer for peer in unreached if not is_cut(best, peer)}
+        if not reached:
+            break
+        unreached -= reached
+        bridges.append(best)
+    return tuple(bridges)
 
 
 def _planes_towards(peers: tuple[str, ...], planes: tuple[Plane, ...]) -> tuple[Plane, ...]:
