@@ -56,7 +56,7 @@ def test_two_processes_tell_the_same_story(played: ResultWithEventLog) -> None:
         r"node-2 swarm store: commit put members/node-2, nodes/node-2 if nodes/node-2 absent -> revision \d+",
         r"node-1 swarm store: watch event of revision \d+: put members/node-2, nodes/node-2",
         r"node-3 swarm store: watch event of revision \d+: delete members/node-2",
-        r"node-\d swarm store: commit .* -> refused: endpoints/\w+/\w+ absent",
+        r"node-\d swarm store: commit .* -> refused: addresses/\w+/[\d.]+ .*",
         "node-1 swarm store: renew lease 1 -> a fault cuts this host off from the store",
         "node-1 node-3: probe -> answered",
         r"node-1 node-3: announce revision \d+ -> it knows revision \d+",
