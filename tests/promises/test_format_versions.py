@@ -119,7 +119,7 @@ def test_a_newer_cluster_is_left_alone(place):
     content = make_newer(record := place.path / "home/new/cluster.json")
     (place.path / "home/old/cluster.json").write_text("damaged")
     for line in ("status --name new", "up -d --simulated --name new", "down --all"):
-        assert f"{record} {NEWER.replace('up to 1', 'up to 6')}stop the cluster" in place.refusal(line)
+        assert f"{record} {NEWER.replace('up to 1', 'up to 7')}stop the cluster" in place.refusal(line)
     assert record.read_bytes() == content
     assert not (place.path / "home/old").exists()
 

@@ -46,7 +46,9 @@ from shoal.system.machine.shared_heap import MANY_CHILDREN, prepare_for_fork
 resource.setrlimit(resource.RLIMIT_AS, (512 << 20, 512 << 20))
 {change}
 prepare_for_fork(MANY_CHILDREN)
-print(sys._is_immortal(ctypes), resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10)
+# Unlike getrusage(), this leaves out the peak of the process that has started this one.
+peak_kib = open("/proc/self/status").read().partition("VmHWM:")[2].split()[0]
+print(sys._is_immortal(ctypes), int(peak_kib) >> 10)
 """
 
 
