@@ -40,7 +40,7 @@ class DelayedSender:
     def send_at(self, route: Route, datagram: bytes, due: float, copies: int = 1) -> bool:
         """Send a datagram that should arrive at ``due``. Return False if the underlay refuses it at once."""
         if self._timed is not None and copies == 1 and self._line.can_skip_queue(due):
-            return self._timed.send_at(*route, datagram, due)
+            return self._timed.send_at(*route, datagram, max(due, self._lateness.resumed_at))
         self.hold(due, datagram, partial(self._send_after_delay, route, due), copies)
         return True
 
