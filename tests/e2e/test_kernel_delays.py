@@ -332,8 +332,8 @@ def test_connections_survive_each_change_of_path(up, tmp_path):
         for link in ({"delay_s": 0.005}, {"delay_s": 0.005, "jitter_s": 0.001}):
             with up.links(**link):
                 go_on() if "jitter_s" in link else go_on_in_kernel()
-        stack.enter_context(up.links(bits_per_s=2e7))  # it cannot change while the transfers fill its queue
-        go_on_in_kernel()
+        with up.faults("bandwidth 20mbit"):  # a link's bandwidth can change only while the link is idle
+            go_on_in_kernel()
         with up.faults("delay 10ms --container client", "delay 10ms"):
             go_on_in_kernel()
             up.signal_delay_line(signal.SIGKILL)
