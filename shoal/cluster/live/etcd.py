@@ -36,6 +36,8 @@ SPARE_BYTES = 16 << 20
 
 HISTORY_REVISIONS = 10_000
 """Revisions that etcd keeps for watches that reconnect. It compacts older ones every five minutes."""
+ENTRIES_PER_SNAPSHOT = 1_000
+"""etcd holds Raft's log in memory until it makes a snapshot. Before 3.6, its default is 100,000 entries."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,6 +104,7 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
         "election-timeout": str(election_ms),
         "auto-compaction-mode": "revision",
         "auto-compaction-retention": str(HISTORY_REVISIONS),
+        "snapshot-count": str(ENTRIES_PER_SNAPSHOT),
         "logger": "zap",
         "log-level": "warn",
         "log-outputs": "stderr",
