@@ -70,8 +70,9 @@ from .tls.handshake_errors import check_store_tls_handshake
 from .veth.frame_time import CURRENT_FRAME
 lazy from .http.join_server import JoinServer
 
-GARBAGE_THRESHOLDS = (20_000, 20, 20)
-"""Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
+GARBAGE_THRESHOLDS = (5_000, 1, 1)
+"""For gc.set_threshold. Each gRPC call leaves a cycle, and so does each container that is removed. A node's
+heap grows so slowly that, with Python's defaults, those of old objects would wait for half an hour."""
 STOP_S = 3.0
 """How long a node may take to stop, beyond its containers' grace; the operating system cleans up the rest."""
 CALLS_GRACE_S = 0.5
