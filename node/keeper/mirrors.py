@@ -48,11 +48,13 @@ class HostNetworkDeviceMirror:
     """Creates stand-ins for an emulated host's network devices, for `--network host` containers to see.
 
     Most stand-ins are veth devices. ``new_end`` allocates their outer ends, in the network namespace with the
-    file descriptor ``home``.
+    file descriptor ``home``, and ``bring_up_end`` is called there with the name and index of each.
     """
 
-    def __init__(self, new_end: Callable[[], tuple[str, int]], home: int) -> None:
-        self._new_end, self._home = new_end, home
+    def __init__(
+        self, new_end: Callable[[], tuple[str, int]], bring_up_end: Callable[[str, int], None], home: int
+    ) -> None:
+        self._new_end, self._bring_up_end, self._home = new_end, bring_up_end, home
         self.wanted: list[NetworkDeviceSpec] = []
         self._shown: dict[str, NetworkDeviceSpec] = {}
         self._is_probed = self._has_bridges = self._has_rules = self._is_routing = False
@@ -129,8 +131,8 @@ class HostNetworkDeviceMirror:
             offloads.disable_unsupported_offloads(name)
             set_link_up(name)
         with inside_netns(self._home):
-            for outer, _ in ends.values():
-                set_link_up(outer)
+            for end in ends.values():
+                self._bring_up_end(*end)
 
     def _veth_type(self, device: NetworkDeviceSpec) -> str:
         if device["name"] not in self.uplinks:

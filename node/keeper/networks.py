@@ -20,6 +20,7 @@ from shoal.system.linux.links import set_link_up
 from ..model.host_marks import DNS_TABLE
 from . import interfaces as devices
 from . import offloads
+from .diversion import FrameDiversion
 from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
 from .netns_switch import create_netns, inside_netns
 from .nftables import NftCommandRunner
@@ -124,6 +125,14 @@ class NetworkNamespaceManager:
             self._filter.run_commands("add table ip shoal; delete table ip shoal")
         except OSError:
             self._filter = None  # without DNAT, the name server binds port 53 itself
+        self._diversion: FrameDiversion | None = None
+        if self._filter is not None:
+            with contextlib.suppress(OSError):  # then there is no fast path, and none is needed
+                self._diversion = FrameDiversion(self._filter)
+
+    def open_packet_sockets(self) -> list[int]:
+        """Return the file descriptors of new packet sockets, which receive the frames of all containers."""
+        return devices.open_packet_sockets(self.node, is_diverting=self._diversion is not None)
 
     def enter_namespace(self, network: ContainerNetworkNamespace) -> contextlib.AbstractContextManager[None]:
         """Run a block in a container's network namespace."""
@@ -226,13 +235,18 @@ class NetworkNamespaceManager:
             )
         network.interfaces, network.routes = wanted, routes
         network.outer |= {device: number for device, (_, number) in outer.items()}
-        for end, _ in outer.values():
-            set_link_up(end)
+        for end in outer.values():
+            self._bring_up_outer_end(*end)
         for host, other in self.by_name.items():
             if outer and other.mirrors is not None:
                 with contextlib.suppress(OSError):  # a container there may have changed the devices
                     self.mirror_host_devices(host, other.mirrors.wanted)
         return list(outer.values())
+
+    def _bring_up_outer_end(self, name: str, index: int) -> None:
+        if self._diversion is not None:
+            self._diversion.add(name, index)
+        set_link_up(name)
 
     def set_sysctl(self, name: str, path: str, value: str) -> None:
         """Write a sysctl file in the network namespace ``name``. Raises OSError with Docker's message."""
@@ -253,7 +267,9 @@ class NetworkNamespaceManager:
         """
         network = self.by_name[name]
         if network.mirrors is None:
-            network.mirrors = HostNetworkDeviceMirror(self.allocate_veth_name_and_index, self.home)
+            network.mirrors = HostNetworkDeviceMirror(
+                self.allocate_veth_name_and_index, self._bring_up_outer_end, self.home
+            )
         ends = [
             (interface["mac"], other.outer[device])
             for other in self.by_name.values()

@@ -14,7 +14,6 @@ from . import archives, clocks, control_groups, files, loopback, neighbors, sock
 from .archives import Change, ContainerRootfsSpec
 from .crun_state import copy_state_for_terminal
 from .files import PLACE
-from .interfaces import open_packet_sockets
 from .machine_folders import MachineFolders
 from .messages import ReplySender
 from .mirrors import NetworkDeviceSpec
@@ -38,7 +37,7 @@ class NetworkRequestHandlers:
 
     def open_packet_sockets(self, reply: ReplySender[None]) -> None:
         """Open the packet sockets that receive the containers' frames, and pass the sockets to the node."""
-        reply.send(None, open_packet_sockets(self._networks.node))
+        reply.send(None, self._networks.open_packet_sockets())
 
     def configure_network(
         self,

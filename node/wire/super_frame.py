@@ -157,8 +157,8 @@ def layout_of_frame(data: bytes, ethernet_at: int) -> SuperFrameLayout:
 
 def _find_ip_header(data: bytes, ethernet_at: int) -> int:
     type_at = ethernet_at + ethernet.HEADER_BYTES - 2
-    if data[type_at : type_at + 2] == vlan.TYPE:
-        type_at += vlan.TAG_BYTES
+    if data[type_at : type_at + 2] in vlan.TYPES:
+        type_at += vlan.count_tag_bytes(data, ethernet_at)
     version = int.from_bytes(data[type_at + 2 : type_at + 3], "big") >> 4
     if (data[type_at : type_at + 2], version) not in ((ethernet.IPV4, 4), (ethernet.IPV6, 6)):
         raise MalformedPacket("a super-frame does not carry IP")

@@ -7,6 +7,8 @@
 
 PCP (3 bits) is a priority, DEI (1 bit) says what may be dropped first, VID (12 bits) is the VLAN. A tag
 with VID 0 carries a priority only: the frame belongs to no VLAN. VID 4095 is reserved.
+
+Tags can be stacked. A provider's outer tag (802.1ad) has the type 0x88a8, and the same layout.
 """
 
 from .ethernet import HEADER_BYTES
@@ -15,6 +17,8 @@ from .malformed import MalformedPacket
 TAG_BYTES = 4
 TYPE = b"\x81\x00"
 """The EtherType of a tagged frame, in wire format."""
+PROVIDER_TYPE = b"\x88\xa8"
+TYPES = (TYPE, PROVIDER_TYPE)
 NUMBER_MIN, NUMBER_MAX = 1, 4094
 _ADDRESSES_BYTES = 12
 
@@ -29,6 +33,27 @@ def tag(number: int) -> bytes:
 def insert(frame: bytes, vlan_tag: bytes) -> bytes:
     """Return the frame with the tag inserted after its addresses."""
     return frame[:_ADDRESSES_BYTES] + vlan_tag + frame[_ADDRESSES_BYTES:]
+
+
+def count_tag_bytes(frame: bytes, ethernet_at: int = 0) -> int:
+    """Return the total length of a frame's tags. Its Ethernet header begins at ``ethernet_at``."""
+    begin = end = ethernet_at + _ADDRESSES_BYTES
+    while frame[end : end + 2] in TYPES and end + TAG_BYTES + 2 <= len(frame):
+        end += TAG_BYTES
+    return end - begin
+
+
+def split(frame: bytes) -> tuple[bytes, bytes]:
+    """Return all tags of a frame, and the frame without them. ``insert`` puts the two together again."""
+    if frame[12:14] not in TYPES:
+        return b"", frame
+    end = _ADDRESSES_BYTES + count_tag_bytes(frame)
+    return frame[_ADDRESSES_BYTES:end], frame[:_ADDRESSES_BYTES] + frame[end:]
+
+
+def without_tags(frame: bytes) -> bytes:
+    """Return a frame as the interface of its innermost VLAN would get it."""
+    return split(frame)[1] if frame[12:14] in TYPES else frame
 
 
 def remove(frame: bytes) -> tuple[int, bytes]:

@@ -22,11 +22,12 @@ KEEPER = """
 import json, socket, sys
 
 sys.path.append(sys.argv[1])
-from shoal.node.keeper.interfaces import open_packet_sockets
 from shoal.node.keeper.networks import NetworkNamespaceManager
 
 line, networks = socket.socket(fileno=int(sys.argv[2])), NetworkNamespaceManager(1)
-socket.send_fds(line, [b"ready"], open_packet_sockets(1))
+if sys.argv[3] == "False":
+    networks._diversion = None
+socket.send_fds(line, [b"ready"], networks.open_packet_sockets())
 while request := line.recv(4096):
     interface = json.loads(request)
     name = interface["addresses"][0]
@@ -60,14 +61,15 @@ class Container:
 class Containers:
     """Makes containers, and removes them all at the end."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, can_divert: bool = True) -> None:
+        """Without ``can_divert``, the keeper behaves as on a kernel without nftables."""
         self._line, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        keeper = [sys.executable, "-S", "-c", KEEPER, str(ROOT), str(theirs.fileno())]
+        keeper = [sys.executable, "-S", "-c", KEEPER, str(ROOT), str(theirs.fileno()), str(can_divert)]
         unshare = ["unshare", "--map-root-user", "--net", "--mount"]
         self._keeper = subprocess.Popen([*unshare, *keeper], pass_fds=[theirs.fileno()])
         theirs.close()
         self._enter = ["nsenter", "-t", str(self._keeper.pid), "-U", "--preserve-credentials"]
-        _, fds, _, _ = socket.recv_fds(self._line, ANSWER_BYTES_MAX, 7)
+        _, fds, _, _ = socket.recv_fds(self._line, ANSWER_BYTES_MAX, 8)
         self.sockets = [socket.socket(fileno=fd) for fd in fds]
         """They hear the outer ends of all containers."""
 

@@ -2,12 +2,15 @@
 
 import math
 import re
+import struct
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
+from ...host_kernel import netlink_messages as netlink
 from ...keeper.nftables import NftCommandRunner
 from .commands import run_nft_commands_in_batches
 from .counting import COUNT_AND_DROP
+from .delays.queues import open_netfilter_socket
 from .pairs import Effect
 from .ports import TABLE
 from .ways import WAYS_MAX, FastPathEntry
@@ -20,7 +23,10 @@ BULK_SET = (
 )
 
 _DRAWS = 1 << 31
-_COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
+_COUNTER = re.compile(rb"(matched|hits)(\d+)\0")
+_GET_AND_RESET_OBJECTS, _NETDEV = 10 << 8 | 21, 5
+"""NFT_MSG_GETOBJ_RESET of NFNL_SUBSYS_NFTABLES, and NFPROTO_NETDEV. The NFTA_* attributes follow."""
+_TABLE_NAME, _OBJECT_NAME, _OBJECT_DATA, _PACKETS = 1, 2, 4, 2
 
 
 def loss_rules(way: FastPathEntry) -> Iterator[str]:
@@ -54,6 +60,22 @@ def counter_commands(effect_id: int, verb: str = "add") -> list[str]:
     return [f"{verb} counter {TABLE} {name}{effect_id}" for name in ("matched", "hits")]
 
 
+def _take_counters() -> Iterator[tuple[str, int, int]]:
+    """Reset all counters, and yield the kind, the effect's id and the count of each.
+
+    The nft command would throw the counts away if a keeper changed its own table meanwhile.
+    """
+    header = struct.pack("!BBH", _NETDEV, 0, 0)
+    request = netlink.message(_GET_AND_RESET_OBJECTS, netlink.DUMP, header, [(_TABLE_NAME, TABLE.split()[1])])
+    with open_netfilter_socket() as link:
+        answers = netlink.ask(link, request)
+    for answer in answers:
+        counter = netlink.parse_attributes(answer[len(header) :])
+        if named := _COUNTER.fullmatch(counter[_OBJECT_NAME]):
+            packets = netlink.parse_attributes(counter[_OBJECT_DATA])[_PACKETS]
+            yield named[1].decode(), int(named[2]), int.from_bytes(packets, "big")
+
+
 class LossCounters:
     """Maintains the counters that loss_rules() uses, by the ids of their effects."""
 
@@ -72,10 +94,8 @@ class LossCounters:
     def read_and_reset(self, ids: Collection[int]) -> list[tuple[int, int, int]]:
         """Return the id, the frames matched and the frames dropped of each effect, since the last call."""
         asked = [effect_id for effect_id in ids if effect_id in self._counted]
-        # For `list counters`, nft would first fetch the elements of all maps.
-        listed = self._filter.run_commands(f"reset counters table {TABLE}") if asked else ""
-        for name, number, frames in _COUNTER.findall(listed):
-            self._counted[int(number)][name] += int(frames)
+        for name, effect_id, frames in _take_counters() if asked else ():
+            self._counted[effect_id][name] += frames
         return [
             (one, self._counted[one].pop("matched", 0), self._counted[one].pop("hits", 0)) for one in asked
         ]

@@ -204,7 +204,8 @@ class FastPathController:
             if node.address not in self._frozen and (node.heartbeats is None or node.heartbeats.is_alive)
         }
         permitted = self._permitted = permitted_ways(awake)
-        self._rules.replace_entries(permitted_lossless_entries(awake), permitted.ways, permitted.ports)
+        macs = {interface: port.mac for one in awake.values() for interface, port in one.ports.items()}
+        self._rules.replace_entries(macs, permitted_lossless_entries(awake), permitted.ways, permitted.ports)
         requests = [one.counted_ports for one in awake.values() if one.counted_ports is not None]
         self._rules.count_frames(
             frozenset(port for ports in requests for port in ports) if requests else None

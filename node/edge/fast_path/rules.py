@@ -67,6 +67,8 @@ _TO_NAT = (
     f"meta mark set iif . {_ENDS_OF_FRAME} map @marks meta pkttype set host",
     "accept",  # without this, the frame would go on to the map `impaired`
 )
+_ONLY_UNTAGGED_IP = "@ll,96,16 != 0x0800 @ll,96,16 != 0x86dd accept"
+"""On some kernels, the delay line can queue nothing else (delays/detour.py)."""
 _FIND_TRANSLATION = (
     # Hosts and balancers must see the flags that change a connection's state.
     f"tcp flags & (fin | syn | rst | ack) == ack meta mark set iif . {_ENDS_OF_FRAME} map @translated"
@@ -90,7 +92,8 @@ class ForwardingRuleManager:
         self._filter = NftCommandRunner()
         self._pairs: Pairs = {}
         self._ways: Ways = {}
-        self._hooked: set[int] = set()
+        self._hooked: dict[int, str] = {}
+        """The interfaces that have a chain, each with the MAC address of its container."""
         self._chains: dict[FastPathEntry, int] = {}
         """The number of each chain, by _chain_key()."""
         self._next_chains = count(1)
@@ -153,11 +156,14 @@ class ForwardingRuleManager:
         except OSError as error:
             self.limit = self.limit or f"{SLOWER} other sites and under delays: {error.strerror or error}"
 
-    def replace_entries(self, pairs: Pairs, ways: Ways, ports: Sequence[OpenedPort] = ()) -> None:
+    def replace_entries(
+        self, macs: Mapping[int, str], pairs: Pairs, ways: Ways, ports: Sequence[OpenedPort] = ()
+    ) -> None:
         """Replace the kernel's forwarding entries. Raises OSError.
 
         ``pairs`` are the plain entries, and ``ways`` are the entries with effects or NAT. An entry whose
-        interface no longer exists has no effect.
+        interface no longer exists has no effect. ``macs`` has the MAC address of the container at each
+        interface, and entries apply only to frames from that address.
         """
         if self._nat is not None:
             self._nat.routes.remove_stale()
@@ -167,8 +173,8 @@ class ForwardingRuleManager:
         self._remove_stale_entries(pairs, ways)
         if self._ports is not None:
             self._run_commands(list(self._ports.removal_commands(opened)))
-        senders = {key[0] for key in (*pairs, *ways)}
-        self._update_ingress_hooks(senders | {way.to for way in of_ports})
+        senders = {key[0] for key in (*pairs, *ways)} | {way.to for way in of_ports}
+        self._update_ingress_hooks(senders, macs)
         self._add_new_entries(pairs, ways)
         if self._ports is not None:
             self._run_commands(list(self._ports.addition_commands(opened)))
@@ -212,18 +218,19 @@ class ForwardingRuleManager:
         )
         self._pairs, self._ways = kept_pairs, kept_ways
 
-    def _update_ingress_hooks(self, interfaces: set[int]) -> None:
+    def _update_ingress_hooks(self, interfaces: set[int], macs: Mapping[int, str]) -> None:
         for interface in [index for index in self._hooked if not interface_exists(index)]:
-            self._hooked.remove(interface)
+            del self._hooked[interface]
             with suppress(OSError):  # older kernels have removed it with the interface
                 self._run_commands([f"delete chain {_TABLE} p{interface}"])
-        for interface in interfaces - self._hooked:
+        for interface in interfaces - self._hooked.keys():
             with suppress(OSError):  # it has just gone; its node will send a new statement
-                self._run_commands(_ingress_hook_commands(interface, self._ingress_rules()))
-                self._hooked.add(interface)
+                self._run_commands(_ingress_hook_commands(interface, self._ingress_rules(macs[interface])))
+                self._hooked[interface] = macs[interface]
 
-    def _ingress_rules(self) -> list[str]:
-        *checks, forward = self._forward
+    def _ingress_rules(self, mac: str) -> list[str]:
+        # The switchboard must learn any other source address. `ether saddr` would first check the device.
+        *checks, forward = f"@ll,48,48 != 0x{mac.replace(':', '')} accept", *self._forward
         counting = [f"iif . ether daddr @paired {COUNT_FORWARDED}"] if self.flow_counter.is_on else []
         return [*checks, *counting, forward, *(_FIND_WAY if self.has_ways else ())]
 
@@ -236,7 +243,7 @@ class ForwardingRuleManager:
         commands = []
         for interface in filter(interface_exists, self._hooked):
             chain = f"{_TABLE} p{interface}"
-            rules = (f"add rule {chain} {rule}" for rule in self._ingress_rules())
+            rules = (f"add rule {chain} {rule}" for rule in self._ingress_rules(self._hooked[interface]))
             commands.append("\n".join([f"flush chain {chain}", *rules]))  # one transaction has all of them
         try:
             self._run_commands(commands)
@@ -286,7 +293,7 @@ class ForwardingRuleManager:
         if way.to == _NAT:
             rules = [*loss_rules(way), lane, *_TO_NAT]
         else:  # a frame that is left to the switchboard must not meet the effects here, too
-            only_ip = "meta protocol != { ip, ip6 } accept" if lane else ""
+            only_ip = _ONLY_UNTAGGED_IP if lane else ""
             last = lane or COUNT_FORWARDED, f"fwd to {way.to}"
             rules = [only_ip, f"meta l4proto != tcp {REMEMBER}", *loss_rules(way), *last]
         chain = f"{_TABLE} w{number}"

@@ -25,7 +25,10 @@ FRAME_BYTES_MAX = 1 << 17
 BUSY_BYTES = 256 << 10
 """Rings pay once the frames of one second would fill this much of them: 128 short frames, or 4 long ones."""
 _TIMESTAMP = struct.Struct("@ll")
-_ANCILLARY_BYTES = socket.CMSG_SPACE(_TIMESTAMP.size)
+_ANCILLARY_BYTES = 128
+
+type Ancillary = list[tuple[int, int, bytes]]
+"""The control messages that come with a frame. The first is its timestamp."""
 
 
 class FrameQueue:
@@ -56,8 +59,14 @@ class FrameQueue:
                 continue
             seconds, nanoseconds = _TIMESTAMP.unpack(ancillary[0][2])
             virtio_header, frame = data[:VIRTIO_HEADER_BYTES], data[VIRTIO_HEADER_BYTES:]
-            yield self._numbers.get(source[0], 0), virtio_header, frame, seconds + nanoseconds * 1e-9
+            yield *self._complete(source[0], virtio_header, frame, ancillary), seconds + nanoseconds * 1e-9
         self._lost(take_drop_count(self.socket))
+
+    def _complete(
+        self, interface: str, virtio_header: bytes, frame: bytes, ancillary: Ancillary
+    ) -> tuple[int, bytes, bytes]:
+        """Return the index of a received frame's interface, its virtio header, and the whole frame."""
+        return self._numbers.get(interface, 0), virtio_header, frame
 
 
 class GrowingQueue(FrameQueue):

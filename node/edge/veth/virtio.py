@@ -43,6 +43,13 @@ def complete_frame_offloads(virtio_header: bytes, frame: bytes) -> list[bytes]:
     raise MalformedPacket(f"nobody knows how to cut a super-frame of kind {kind}")
 
 
+def shift_offsets(virtio_header: bytes, inserted_bytes: int) -> bytes:
+    """Return the header of a frame into which bytes were inserted, before its IP header."""
+    flags, kind, header_bytes, size, start, place = _VIRTIO_HEADER.unpack(virtio_header)
+    start += inserted_bytes if flags & _NEEDS_CHECKSUM else 0
+    return _VIRTIO_HEADER.pack(flags, kind, header_bytes, size, start, place)
+
+
 def prepend_virtio_header(frame: bytes) -> tuple[bytes | memoryview, ...]:
     """Return the buffers with which to send a frame on a packet socket: a virtio header, then the frame."""
     if type(frame) is not SuperFrame:

@@ -1,12 +1,12 @@
 """Carries frames between the interfaces of real containers and the switchboard.
 
 Each interface of a container is one end of a veth pair, whose outer end is in the keeper's network namespace.
-There, packet sockets for IPv4, ARP and IPv6 receive from all outer ends. Each frame is passed on to the
-switchboard port of its interface.
+There, packet sockets for IPv4, ARP, IPv6 and all other frames (other_frames.py) receive from all outer ends.
+Each frame is passed on to the switchboard port of its interface.
 
 A few frames pass through the queues of those sockets (frame_queue.py). When they become many, the relay makes
 memory-mapped rings (packet_ring.py), and keeps them.
-TCP super-frames stay whole in both directions.
+TCP super-frames stay whole in both directions, unless they have a VLAN tag.
 """
 
 import asyncio
@@ -22,11 +22,13 @@ from ...datapath.attempts import is_probe
 from ...datapath.drops import DropReason
 from ...keeper.interfaces import ARP
 from ...stack.interface import Interface, Transmit
+from ...wire import vlan
 from ...wire.malformed import MalformedPacket
-from ...wire.super_frame import SuperFrame, segment_count
+from ...wire.super_frame import SuperFrame, cut, segment_count
 from ..sockets.send_batching import CLOSE_S
 from .frame_queue import FrameQueue, GrowingQueue
 from .frame_time import CURRENT_FRAME
+from .other_frames import UNKNOWN_SENDER, OtherFrames
 from .packet_ring import SENT_BYTES_MAX, Arrival, PacketRing
 from .virtio import NOTHING_LEFT, complete_frame_offloads, prepend_virtio_header
 
@@ -87,6 +89,7 @@ class VethFrameRelay:
         self._arp = FrameQueue(sockets[0], self.numbers, self._count_overruns)
         self._ipv4 = GrowingQueue([*sockets[1:4]], self.numbers, self._count_overruns)
         self._ipv6 = GrowingQueue([*sockets[4:7]], self.numbers, self._count_overruns)
+        self._others = OtherFrames(sockets[7], self.numbers, self._count_overruns)
         self._makes_rings_early = not (saves_memory or self._ipv4.holds_as_much_as_rings)
         self._rings: list[PacketRing] = []
         self._send_ring: PacketRing | None = None
@@ -108,7 +111,7 @@ class VethFrameRelay:
         self._last_s = 0.0
         self._is_closed = self._is_reading = False
         self._loop = asyncio.get_running_loop()
-        for queue in (self._arp, self._ipv4, self._ipv6):
+        for queue in (self._arp, self._ipv4, self._ipv6, self._others):
             self._loop.add_reader(queue.socket.fileno(), self._read_queue, queue)
         self._make_rings_if_early(self._ipv4)
 
@@ -171,6 +174,9 @@ class VethFrameRelay:
 
         During a burst, frames are queued and sent together by the event loop's next iteration.
         """
+        if frame[12:14] in vlan.TYPES:
+            self._send_tagged(name, frame)
+            return
         ring = self._send_ring
         if ring is None:
             self._send_without_ring(name, frame, now)
@@ -193,6 +199,14 @@ class VethFrameRelay:
                 self._last_s = self._now()  # that takes long enough to make the next frame seem alone, too
             else:
                 self._loop.call_soon(self._send_queued_frames)
+
+    def _send_tagged(self, name: str, frame: bytes) -> None:
+        self._send_queued_frames()
+        for segment in cut(frame):
+            try:
+                self._others.send_tagged(name, segment)
+            except OSError:
+                self._drop(DropReason.INTERFACE_REFUSED)
 
     def _send_without_ring(self, name: str, frame: bytes, now: float) -> None:
         if self._is_closed:
@@ -267,7 +281,9 @@ class VethFrameRelay:
                 now, unix_now = self._now(), time.time()
             end = ends.get(number)
             if end is None:
-                continue  # the interface is being made or removed
+                if number == UNKNOWN_SENDER:
+                    self._drop(DropReason.UNKNOWN_PROTOCOL)
+                continue  # otherwise, the interface is being made or removed
             sent = end.interface.sent
             sent.packets += 1
             sent.bytes += len(frame)
@@ -288,6 +304,8 @@ class VethFrameRelay:
         except MalformedPacket:
             self._drop(DropReason.MALFORMED_PACKET)
             return
+        if frame[12:14] in vlan.TYPES:
+            frames = [segment for whole in frames for segment in cut(whole)]
         for finished in frames:
             end.transmit(finished, now)
 
@@ -303,7 +321,7 @@ class VethFrameRelay:
             self._loop.remove_reader(packets.fileno())
         for ring in self._rings:
             ring.close()
-        for queue in (self._arp, self._ipv4, self._ipv6):
+        for queue in (self._arp, self._ipv4, self._ipv6, self._others):
             self._loop.run_in_executor(None, queue.socket.close)
         for queue in (self._ipv4, self._ipv6):
             self._loop.run_in_executor(None, queue.close_ring_sockets)

@@ -72,7 +72,7 @@ def test_an_ordinary_user_without_further_ids_gets_networks(
     tmp_path: Path, namespaces: None, crun: str
 ) -> None:
     said = attempt(tmp_path, *AS_NOBODY)
-    assert "made: 2 7 remedy: sudo usermod --add-subuids " in said
+    assert "made: 2 8 remedy: sudo usermod --add-subuids " in said
     assert "others wait: False" in said
     assert "left: ['keeper.log']" in said
 
@@ -80,7 +80,7 @@ def test_an_ordinary_user_without_further_ids_gets_networks(
 @pytest.mark.long
 def test_crun_makes_the_namespaces_where_only_it_may(tmp_path: Path, namespaces: None, crun: str) -> None:
     said = attempt(tmp_path, *on("ubuntu-24.04"))
-    assert "made: 2 7" in said
+    assert "made: 2 8" in said
     assert "left: ['keeper.log']" in said
 
 

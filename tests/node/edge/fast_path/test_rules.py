@@ -11,7 +11,7 @@ from tests.support.session import need_command
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("namespaces")]
 
 BEGIN = """
-import socket
+import collections, socket
 from shoal.node.edge.fast_path.pairs import Effect
 from shoal.node.edge.fast_path.rules import ForwardingRuleManager
 from shoal.node.edge.fast_path.ways import NatRewrite, FastPathEntry
@@ -23,6 +23,8 @@ for name in ("client", "task"):
 client, task = map(socket.if_nametoindex, ("client", "task"))
 way = FastPathEntry(task, rewrite=NatRewrite("02:42:0a:00:01:03", "10.0.1.9", "10.0.1.3", 0, 0))
 ways = {(client, "10.0.1.7", "10.0.1.2", 5000, 80): way}
+
+macs = collections.defaultdict(lambda: "00:00:00:00:00:00")
 
 def count():
     print(NftCommandRunner().run_commands("list map netdev shoal translated").count("packets"))
@@ -40,12 +42,12 @@ def in_namespaces(script: str) -> list[str]:
 def test_a_way_ends_with_its_interface_although_its_node_has_not_said_so_yet() -> None:
     script = """
 rules = ForwardingRuleManager()
-rules.replace_entries({}, ways)
+rules.replace_entries(macs, {}, ways)
 count()
 run_ip_batch(["link delete task"])
-rules.replace_entries({}, ways)
+rules.replace_entries(macs, {}, ways)
 count()
-rules.replace_entries({}, {})
+rules.replace_entries(macs, {}, {})
 """
     assert in_namespaces(script) == ["1", "0"]
 
@@ -54,9 +56,10 @@ def test_the_kernel_takes_every_rate_and_as_many_losses_as_a_node_can_have() -> 
     script = f"""
 losses = (Effect(0, 1e-15), *(Effect(number, 1.0) for number in range(1, {FAULTS_MAX})))
 rules = ForwardingRuleManager()
-rules.replace_entries({{}}, {{(client, "ff:ff:ff:ff:ff:ff"): FastPathEntry(task, (losses, losses), 1450)}})
+lossy = FastPathEntry(task, (losses, losses), 1450)
+rules.replace_entries(macs, {{}}, {{(client, "ff:ff:ff:ff:ff:ff"): lossy}})
 with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
-    packets.sendto(bytes([255] * 60), ("client-peer", 0))
+    packets.sendto(bytes([255] * 6) + bytes(54), ("client-peer", 0))
 for asked in ([0], [1, 2], [1]):
     print(*rules.losses.read_and_reset(asked), sep="\\n")
 """
@@ -70,7 +73,7 @@ rules = ForwardingRuleManager()
 for losses in ((), ((Effect(1, 0.1),),)):
     lossy = way._replace(sides=losses, mtu=1450)
     flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in range(5000, 5300)]
-    rules.replace_entries({}, {flow: lossy._replace(replaced=flow) for flow in flows})
+    rules.replace_entries(macs, {}, {flow: lossy._replace(replaced=flow) for flow in flows})
 count()
 print(NftCommandRunner().run_commands("list table netdev shoal").count("numgen"))
 """
@@ -81,7 +84,7 @@ def test_flows_that_nat_makes_alike_get_conntrack_zones_of_their_own() -> None:
     """In one zone, NAT would give the second flow another source port."""
     script = """
 flows = [(client, source, "10.0.1.2", 5000, 80) for source in ("10.0.1.7", "10.0.1.8")]
-ForwardingRuleManager().replace_entries({}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
+ForwardingRuleManager().replace_entries(macs, {}, {flow: way._replace(replaced=flow[1:3]) for flow in flows})
 print(NftCommandRunner().run_commands("list map ip shoal_services destinations").count("10.0.1.3"))
 """
     assert in_namespaces(script) == ["2"]
@@ -102,7 +105,7 @@ def send(mac, prefix, protocol, header):
 recent_flows.FLOWS_MAX = 2
 rules = ForwardingRuleManager()
 lossy = FastPathEntry(task, ((Effect(0, 1e-15),),), 1450)
-rules.replace_entries({(client, "02:00:00:00:00:01"): task}, {(client, "02:00:00:00:00:02"): lossy})
+rules.replace_entries(macs, {(client, "02:00:00:00:00:01"): task}, {(client, "02:00:00:00:00:02"): lossy})
 packets = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 switchboard = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 switchboard.bind(("client", 0x800))
@@ -139,14 +142,14 @@ run_ip_batch(["link add twin up type veth peer name twin-peer", "link set twin-p
 twin = socket.if_nametoindex("twin")
 flows = [(client, "10.0.1.7", "10.0.1.2", port, 80) for port in (5000, 5001, 5002)]
 rules = ForwardingRuleManager()
-rules.replace_entries({}, {flow: way._replace(to=to) for flow, to in zip(flows, (task, twin, task))})
+rules.replace_entries(macs, {}, {flow: way._replace(to=to) for flow, to in zip(flows, (task, twin, task))})
 for port, receiver in (5000, "task-peer"), (5001, "twin-peer"):
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as packets:
         packets.bind((receiver, 0x800))
         packets.settimeout(60)
         segment = port.to_bytes(2) + bytes.fromhex("0050 00000001 00000001 5010 ffff 0000 0000")
         packet = Packet(parse_ip("10.0.1.7"), parse_ip("10.0.1.2"), 6, segment).emit()
-        packets.sendto(bytes([2] * 12) + bytes([8, 0]) + packet, ("client-peer", 0))
+        packets.sendto(bytes([2] * 6) + bytes(6) + bytes([8, 0]) + packet, ("client-peer", 0))
         frame = packets.recv(99)
         print(socket.inet_ntoa(frame[30:34]), int.from_bytes(frame[34:36]))
 first, second = rules.idle_times.read(), rules.idle_times.read()

@@ -238,6 +238,7 @@ async def test_what_a_node_cannot_read_in_time_is_counted(pair: Pair) -> None:
     assert "ttl=64" in await output(pair.one, *ping)
     sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
     await until(lambda: pair.drops[DropReason.INTERFACE_OVERRUN] + len(pair.frames) >= sent)
+    counted = pair.drops[DropReason.INTERFACE_OVERRUN] + len(pair.frames)  # ARP may go on while we read
     now_sent = await frames_of(pair.one, SENT) + await frames_of(pair.two, SENT)
     assert pair.drops[DropReason.INTERFACE_OVERRUN] > 0
-    assert sent <= pair.drops[DropReason.INTERFACE_OVERRUN] + len(pair.frames) <= now_sent
+    assert sent <= counted <= now_sent
