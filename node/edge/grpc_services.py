@@ -43,6 +43,7 @@ def make_operator_services(
             captures,
             agent.overview.read,
             runtime.fast_path_status,
+            telemetry.describe_broker_problem,
         ),
         add_LogServiceServicer_to_server: LogService(
             telemetry.log, agent.telemetry, journals.flush_printed_output

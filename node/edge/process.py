@@ -101,6 +101,8 @@ class SupervisorOptions:
     """The limit of the containers' grace periods after SIGTERM. After SIGINT, it is always one second."""
     read_neighbors: Callable[[], Mapping[str, LanNeighborAddresses]] | None = None
     """Returns the other hosts that the LAN has now. The node calls it at each SIGHUP."""
+    starts_broker: bool = False
+    """Whether the supervisor will start the MQTT broker once all nodes are ready."""
 
 
 ALONE = SupervisorOptions()
@@ -239,7 +241,7 @@ async def _start_node_components(
     await agent.start()
     if config.store and not agent.membership.has_joined:
         await check_store_tls_handshake(config.store, credentials, clock.wall())
-    await telemetry.start(agent, underlay)
+    await telemetry.start(agent, underlay, is_broker_pending=supervision.starts_broker)
 
     calls = RpcServer(
         config.listens_at,
@@ -254,6 +256,7 @@ async def _start_node_components(
     parts.push_async_callback(calls.stop, CALLS_GRACE_S)
     await _start_http_servers(config, agent, clock, parts, supervision)
     await _wait_until_ready(agent, supervision, swarm_events)
+    telemetry.on_cluster_started()
     return store
 
 

@@ -82,6 +82,8 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     fast_path: str = ""
     """FastPathStatus.state; "" from a simulated node."""
     fast_path_reason: str = ""
+    broker_problem: str = ""
+    """Why its telemetry does not reach the MQTT broker."""
     site: str = ""
     """Empty in a cluster without sites."""
     links: tuple[LinkTraffic, ...] = ()

@@ -4,6 +4,7 @@ Each event goes to the topic events/KIND. The retained topics `state` and `recen
 published when they change, and `metrics` every five seconds.
 """
 
+import math
 import re
 from collections import deque
 from collections.abc import Mapping
@@ -13,6 +14,7 @@ import msgspec
 from ..config import NodeConfig
 from ..model.metrics import NodeMetrics
 from ..model.telemetry import MqttMessage, NodeState, Recent, TelemetryEvent, Value, topic, truncate_text
+from .refused_messages import RefusedMessages
 
 HOSTS_PER_INTERVAL = 50
 """The hosts of a larger cluster publish their metrics less often, so that the broker gets no more."""
@@ -37,6 +39,7 @@ class TelemetryReporter:
         self._started = started
         self.set_node_identity(config)
         self._sequence = 0
+        self.refusals = RefusedMessages()
         self._recent: deque[TelemetryEvent] = deque(maxlen=RECENT_MAX)
         self.forget_published_state()
 
@@ -104,12 +107,24 @@ class TelemetryReporter:
             messages.append(self._state_message(msgspec.structs.replace(state, at=snapshot.at)))
         if caught_up and self._sequence != self._published:
             self._published = self._sequence
-            recent = Recent(node=self._identity.node, events=tuple(self._recent))
+            recent = Recent(node=self._identity.node, events=self._recent_events_that_fit(now))
             messages.append(self._build_mqtt_message("recent", recent, retain=True))
         if now >= self.metrics_due:
             self.metrics_due = now + self._metrics_s
             messages.append(self._build_mqtt_message("metrics", snapshot))
         return messages
+
+    def _recent_events_that_fit(self, now: float) -> tuple[TelemetryEvent, ...]:
+        """Return the recent events. If the broker has refused the list, the newest fill half its size."""
+        room = self.refusals.refused_size(topic(self._cluster, self._identity.node, "recent"), now) / 2
+        if room == math.inf:
+            return tuple(self._recent)
+        kept = []
+        for event in reversed(self._recent):
+            if (size := len(msgspec.json.encode(event))) <= room:
+                kept.append(event)
+                room -= size
+        return tuple(reversed(kept))
 
     def last_will_message(self) -> MqttMessage:
         """Return the MQTT last will: the "offline" state that the broker publishes if it loses the node."""

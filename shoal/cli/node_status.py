@@ -67,6 +67,7 @@ def _status_json(name: str, status: NodeStatus | None, seen: dict[str, set[str]]
         "store_since_s": round(status.store_since_ago_s, 1),
         "revision": status.revision,
         "ineffective_changes": list(status.ineffective_changes),
+        "broker_problem": status.broker_problem,
         "seen_by": seen_by,
     }
 

@@ -64,6 +64,7 @@ class InspectionService:
     _captures: PacketCaptureManager
     _overview: Callable[[CountingRequest | None], Overview]
     _fast_path: Callable[[], FastPathStatus] | None = None
+    _broker_problem: Callable[[], str] = lambda: ""
     _observers: int = 0
 
     async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
@@ -81,7 +82,10 @@ class InspectionService:
         if not request.skips_probes:
             self._status.note_look_at_probes()
         status = msgspec.structs.replace(
-            self._status.read(), memory_bytes=resident_bytes(), now=self._clock.now()
+            self._status.read(),
+            memory_bytes=resident_bytes(),
+            now=self._clock.now(),
+            broker_problem=self._broker_problem(),
         )
         if self._fast_path is not None:
             fast_path = self._fast_path()

@@ -40,6 +40,7 @@ LEVEL_OF = {
     "swarm.keys_not_turned": "warning",
     "store.away": "warning",
     "broker.away": "warning",
+    "broker.refused": "warning",
     "record.unreadable": "warning",
     "member.lapsed": "warning",
     "member.unreachable": "warning",

@@ -38,8 +38,11 @@ class TelemetryExporter:
         if self._mqtt is not None and not self.log.is_suppressed(event):
             self._mqtt.emit(event, **fields)
 
-    async def start(self, agent: Agent, underlay: UdpUnderlay) -> None:
-        """Start the MQTT publisher and the Prometheus endpoint, if configured. Raises Unavailable."""
+    async def start(self, agent: Agent, underlay: UdpUnderlay, *, is_broker_pending: bool = False) -> None:
+        """Start the MQTT publisher and the Prometheus endpoint, if configured. Raises Unavailable.
+
+        With ``is_broker_pending``, the broker is not missed before ``on_cluster_started``.
+        """
 
         def take_snapshot() -> NodeMetrics | None:
             if not agent.telemetry.can_send_events():
@@ -57,6 +60,8 @@ class TelemetryExporter:
         config = agent.config
         if self._mqtt is not None:
             self._mqtt.reporter.set_node_identity(config)
+            if is_broker_pending:
+                self._mqtt.on_cluster_starting()
             for cache in agent.caches.values():
                 cache.listeners.append(self._mqtt.on_records_changed)
             self._publishing = TaskScope(agent.tasks.report_failure).start(
@@ -66,6 +71,15 @@ class TelemetryExporter:
             password = read_password(config.metrics_password_file)
             self._metrics = MetricsServer(config.listens_at, config.metrics_port, scrape, password)
             await self._metrics.start()
+
+    def on_cluster_started(self) -> None:
+        """Note that all nodes are ready, so that a pending broker starts now."""
+        if self._mqtt is not None:
+            self._mqtt.on_cluster_started()
+
+    def describe_broker_problem(self) -> str:
+        """Say why telemetry does not reach the broker; "" if it does, or if there is no broker."""
+        return self._mqtt.describe_problem() if self._mqtt is not None else ""
 
     async def close(self) -> None:
         """Stop the metrics server, and send the last events to the broker."""

@@ -4,7 +4,7 @@ Events wait in a bounded queue; when it is full, new events are dropped and coun
 published periodically. Each message must be acknowledged before the next is sent.
 
 While the broker is unreachable, a node loses nothing but telemetry. After a reconnect, the broker gets the
-node's current state, and then the queued events.
+node's current state, and then the queued events. A message that the broker refuses is left out.
 """
 
 import asyncio
@@ -35,6 +35,10 @@ ANSWER_S = 2.0
 """How long the broker may take to acknowledge; after that the node connects again."""
 PAUSE_FIRST_S = 0.1
 PAUSE_MAX_S = 2.0
+STEADY_S = 10.0
+"""Only a connection that has lasted this long ends the backoff."""
+START_S = 30.0
+"""How long a cluster's own broker may take to start, before its absence is worth a warning."""
 KEEPALIVE_S = 10
 HOSTS_PER_TIMEOUT = 10
 """For so many hosts, the broker gets ANSWER_S once more: it runs after all of them."""
@@ -52,14 +56,19 @@ Take = Callable[[], NodeMetrics | None]
 class MqttTelemetryPublisher:
     """Publishes a node's events and metrics to an MQTT broker.
 
-    The attribute ``lost`` counts the events dropped because the queue was full. An event is written to
-    ``log`` when the broker stays unreachable, and when it is back.
+    The attribute ``lost`` counts the events dropped because the queue was full, or the broker refused them.
+    An event is written to ``log`` when the broker stays unreachable, is back, or refuses a message.
     """
 
     def __init__(self, config: NodeConfig, clock: Clock, log: Telemetry) -> None:
         self.lost = 0
         self._log = log
         self._away = False
+        self._due_at = -math.inf
+        """Until this time, a broker that has never answered is still starting."""
+        self._has_answered = False
+        """Whether the broker has acknowledged a message on the latest connection."""
+        self._in_flight: MqttMessage | None = None
         self._broker = config.broker
         self._timeout_factor = 1 + len(config.neighbors) // HOSTS_PER_TIMEOUT
         is_large = len(config.neighbors) >= HOSTS_MAX_AT_FULL_PACE
@@ -70,6 +79,24 @@ class MqttTelemetryPublisher:
         self._queue: deque[MqttMessage] = deque()
         self._updated = asyncio.Event()
         self._end_at = self._look_at = math.inf
+
+    def on_cluster_starting(self) -> None:
+        """Note that the cluster will start its broker only when all nodes are ready."""
+        self._due_at = math.inf
+
+    def on_cluster_started(self) -> None:
+        """Note that the cluster starts its broker now."""
+        if self._due_at == math.inf:
+            start_s = START_S * self._timeout_factor * timeouts.timeout_scale_factor()
+            self._due_at = self._clock.now() + start_s
+
+    def describe_problem(self) -> str:
+        """Say why telemetry does not reach the broker; "" if it does."""
+        if self._away:
+            return f"the broker {self._broker} does not answer, so events are missing there"
+        if refused := self.reporter.refusals.describe():
+            return f"the broker {self._broker} refuses {refused}: raise its limit on the size of a packet"
+        return ""
 
     def on_records_changed(self, _changes: object) -> None:
         """Take a snapshot soon, because the node's state may have changed."""
@@ -92,19 +119,32 @@ class MqttTelemetryPublisher:
         """
         pause_s = PAUSE_FIRST_S
         while self._end_at == math.inf:
+            self._in_flight, self._has_answered = None, False
+            connected_at = math.inf
             try:
                 await check_broker_reachable(self._broker, ANSWER_S)
                 async with self._new_client() as broker, asyncio.TaskGroup() as connected:
-                    pause_s = PAUSE_FIRST_S
-                    self._log_broker_state(away=False)
+                    connected_at = self._clock.now()
                     watching = connected.create_task(_raise_on_disconnect(broker))
                     await self._run_publish_loop(broker, take)
                     watching.cancel()
             except* (aiomqtt.MqttError, OSError, TimeoutError) as errors:
-                if pause_s >= PAUSE_MAX_S:
+                if connected_at == math.inf:
+                    self.reporter.refusals.forget()
+                elif self._clock.now() - connected_at >= STEADY_S:
+                    pause_s = PAUSE_FIRST_S
+                if self._in_flight is not None:
+                    self._on_closed_during(self._in_flight)
+                elif pause_s >= PAUSE_MAX_S and not self._has_answered and self._clock.now() >= self._due_at:
                     self._log_broker_state(away=True, reason=errors.exceptions[0])
                 await self._sleep_unless_stopped(pause_s)
                 pause_s = min(2 * pause_s, PAUSE_MAX_S)
+
+    def _on_closed_during(self, message: MqttMessage) -> None:
+        if self.reporter.refusals.on_closed(message, self._clock.now()):
+            self._log.emit(
+                "broker.refused", broker=self._broker, topic=message.topic, bytes=len(message.payload)
+            )
 
     async def flush_and_stop(self, running: asyncio.Task[None]) -> None:
         """Stop the publishing task ``running``, after giving it up to a second to send its last messages."""
@@ -148,19 +188,36 @@ class MqttTelemetryPublisher:
                     if caught_up:
                         self._look_at = self.reporter.metrics_due
                     for message in messages:
-                        await _publish_message(client, message)
+                        await self._publish(client, message)
             if self._queue and self._clock.now() < self._end_at:
-                await _publish_message(client, self._queue[0])
+                if not await self._publish(client, self._queue[0]):
+                    self.lost += 1
                 self._queue.popleft()
                 wait_s = LOOK_S if self._queue else SOON_S if caught_up else 0.0
                 self._look_at = min(self._look_at, self._clock.now() + wait_s)
             elif self._end_at < math.inf:
-                await _publish_message(
+                await self._publish(
                     client, self.reporter.shutdown_state_message(sortable_timestamp(self._clock.wall()))
                 )
                 return
             else:
                 await self._wait_for_update(self._look_at - self._clock.now())
+
+    async def _publish(self, client: aiomqtt.Client, message: MqttMessage) -> bool:
+        """Publish a message, and wait until the broker has it; False if it refuses such. Raises MqttError."""
+        refusals = self.reporter.refusals
+        if len(message.payload) >= refusals.refused_size(message.topic, self._clock.now()):
+            return False
+        self._in_flight = message  # it stays there only if the end of the connection cancels this task
+        try:
+            await client.publish(message.topic, message.payload, AT_LEAST_ONCE, message.retain)
+        except aiomqtt.MqttError:
+            self._in_flight = None  # a slow broker refuses nothing
+            raise
+        self._in_flight, self._has_answered, self._due_at = None, True, -math.inf
+        refusals.on_acknowledged(message)
+        self._log_broker_state(away=False)
+        return True
 
     async def _wait_for_update(self, seconds: float) -> None:
         self._updated.clear()
@@ -175,11 +232,6 @@ class MqttTelemetryPublisher:
                 while self._end_at == math.inf:
                     self._updated.clear()
                     await self._updated.wait()
-
-
-async def _publish_message(client: aiomqtt.Client, message: MqttMessage) -> None:
-    """Publish a message, and return when the broker has it. Raises MqttError."""
-    await client.publish(message.topic, message.payload, AT_LEAST_ONCE, message.retain)
 
 
 async def _raise_on_disconnect(client: aiomqtt.Client) -> None:

@@ -54,6 +54,7 @@ def gather_status(name: str) -> dict[str, Any]:
     for node, view in zip(nodes, node_statuses(cluster.nodes, statuses).values(), strict=True):
         open_ports += view.pop("open")
         node["ineffective_changes"] = view.pop("ineffective_changes", [])
+        node["broker_problem"] = view.pop("broker_problem", "")
         node["fast_path"] = view.pop("fast_path")
         if node["role"] != "alone":
             node.update(view)
@@ -171,6 +172,16 @@ def describe_fast_path(gathered: dict[str, Any]) -> Iterator[str]:
         yield f"  To get it back, {remedy}. That restarts the hosts."
 
 
+def describe_broker_problems(gathered: dict[str, Any]) -> Iterator[str]:
+    """Yield a warning for each reason why the events of nodes do not reach the MQTT broker."""
+    affected: dict[str, list[str]] = {}
+    for node in gathered["nodes"]:
+        if problem := node.get("broker_problem"):
+            affected.setdefault(problem, []).append(node["name"])
+    for problem, names in affected.items():
+        yield f"Warning: on {', '.join(names)}, {problem}."
+
+
 def render_status(gathered: dict[str, Any]) -> Group:
     """Render the status screen that `shoal up` shows while it runs in the foreground.
 
@@ -231,7 +242,11 @@ def _print_running_cluster(gathered: dict[str, Any]) -> None:
     for node in nodes:
         for change in node["ineffective_changes"]:
             click.echo(f"Warning: on {node['name']}, {change}")
-    for line in (*describe_fast_path(gathered), *site_status.describe_lateness(gathered)):
+    for line in (
+        *describe_fast_path(gathered),
+        *describe_broker_problems(gathered),
+        *site_status.describe_lateness(gathered),
+    ):
         click.echo(line)
     if any(node["current"] for node in nodes):
         click.echo("* Docker commands in this terminal go to this host.", err=True)

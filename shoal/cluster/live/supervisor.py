@@ -174,6 +174,7 @@ class LiveClusterSupervisor:
             awaits_containers=all_joined is not None and self.is_resuming,
             is_durable=not self.cluster.is_temporary,
             sigterm_grace_s=GRACE_S_MAX,
+            starts_broker=self.cluster.own_broker and not self.has_started,
             read_neighbors=partial(_read_neighbors, self.cluster.name, entry.config.name),
         )
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -101,7 +101,7 @@ async def test_a_broker_that_lost_everything_is_told_anew(bench: Bench) -> None:
 async def test_a_broker_that_stays_away_is_in_the_log_once_and_so_is_its_return(bench: Bench) -> None:
     await until(lambda: bool(bench.log.events))
     await bench.broker.start()
-    await state(bench)
+    await until(lambda: len(bench.log.events) > 1)
     assert [event for event, _ in bench.log.events] == ["broker.away", "broker.back"]
     assert bench.log.events[0][1]["broker"] == bench.broker.address
 
