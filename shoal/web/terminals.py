@@ -15,7 +15,7 @@ from typing import Annotated
 import msgspec
 from aiohttp import WSMsgType, web
 
-from shoal.docker.environment import environment_without_own_engine
+from shoal.docker.environment import CLIENT_VARIABLES, environment_without_own_engine
 from shoal.node.config import NodeConfig
 from shoal.node.edge.oci.streams import read_pipe_chunks, write_input
 from shoal.system.decoding import prepared
@@ -35,7 +35,7 @@ async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, cont
     ours, theirs = os.openpty()
     os.set_blocking(ours, False)
     environment = environment_without_own_engine()
-    environment |= {"DOCKER_HOST": f"unix://{config.socket_path}", "DOCKER_BUILDKIT": "0", "TERM": "xterm"}
+    environment |= {"DOCKER_HOST": f"unix://{config.socket_path}", **CLIENT_VARIABLES, "TERM": "xterm"}
     with open(ours, "rb"):  # noqa: ASYNC230 - only to close the descriptor
         try:
             command = (

@@ -187,7 +187,9 @@ def test_mistakes_are_one_sentence(shoal) -> None:  # type: ignore[no-untyped-de
 def test_env_points_docker_at_a_node(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
     done = shoal("env", "node-1", "--name", standing)
     assert done.stdout.startswith("export DOCKER_HOST=unix://")
-    assert shoal("env", "--unset").stdout == "unset DOCKER_HOST DOCKER_BUILDKIT\n"
+    assert "export TESTCONTAINERS_HOST_OVERRIDE=127.0.0.1\n" in done.stdout
+    exported = [line.split()[1].partition("=")[0] for line in done.stdout.splitlines() if line[0] != "#"]
+    assert shoal("env", "--unset").stdout.split() == ["unset", *exported]
 
 
 def test_completion_is_there_for_every_shell(shoal) -> None:  # type: ignore[no-untyped-def]

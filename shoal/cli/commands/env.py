@@ -7,6 +7,7 @@ import click
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.record import require_cluster, stopped_advice
+from shoal.docker.environment import CLIENT_VARIABLES
 from shoal.system.advice.suggestions import docker_env_command, suggested_command
 
 
@@ -26,7 +27,7 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
     shoal env node-1 --shell fish | source
     """
     if unset:
-        click.echo(f"{'set -e' if shell == 'fish' else 'unset'} DOCKER_HOST DOCKER_BUILDKIT")
+        click.echo(f"{'set -e' if shell == 'fish' else 'unset'} DOCKER_HOST {' '.join(CLIENT_VARIABLES)}")
         return
     if node is None:
         raise click.UsageError(f"name a host: {suggested_command('env node-1', name)}")
@@ -35,7 +36,6 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
     if cluster.is_stopped:
         click.echo(f'Warning: cluster "{name}" is stopped: {stopped_advice(cluster)}.', err=True)
     host = shlex.quote(f"unix://{path}")
-    # With BuildKit, `docker build` would start its own builder instead of using the host's.
-    for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):
+    for key, value in {"DOCKER_HOST": host, **CLIENT_VARIABLES}.items():
         click.echo(f"set -gx {key} {value}" if shell == "fish" else f"export {key}={value}")
     click.echo(f"# To use it in this terminal, type: {docker_env_command(node, name)}")

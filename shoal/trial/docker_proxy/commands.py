@@ -11,6 +11,7 @@ from pathlib import Path
 
 from shoal.docker.compose.program.compose_binary import PLUGIN
 from shoal.docker.compose.program.project_files import compose_command
+from shoal.docker.environment import CLIENT_VARIABLES
 
 OTHER_ENGINE, REFUSALS_FILE = "option", "refusals"
 """That file gets a line with this word for each refused option, since scripts hide errors."""
@@ -37,12 +38,9 @@ def variables_for_engine(socket: Path) -> dict[str, str]:
     """Return the variables that lead the docker command and the Docker SDKs to a socket."""
     return {
         "DOCKER_HOST": f"unix://{socket}",
-        "DOCKER_BUILDKIT": "0",
+        **CLIENT_VARIABLES,
         "COMPOSE_BAKE": "false",
         "TESTCONTAINERS_RYUK_DISABLED": "true",  # Shoal removes their containers itself
-        # Published ports are at localhost even if Shoal runs in a container, where they would look elsewhere.
-        "TESTCONTAINERS_HOST_OVERRIDE": "localhost",
-        "TESTCONTAINERS_CONNECTION_MODE": "docker_host",
         **dict.fromkeys(os.environ.keys() & _UNSET, ""),
     }
 
