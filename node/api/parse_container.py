@@ -40,7 +40,8 @@ _PORTS = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?")
 def parse_container_spec(body: JsonFieldReader) -> ContainerSpec:
     """Read the body of POST /containers/create. Raises InvalidParameter."""
     host = body.read_object("HostConfig")
-    mode = host.read_string("NetworkMode") or "default"
+    has_network = not body.read_bool("NetworkDisabled")
+    mode = (host.read_string("NetworkMode") or "default") if has_network else "none"
     return ContainerSpec(
         image=body.read_string("Image"),
         command=body.read_string_or_list("Cmd"),
@@ -57,7 +58,7 @@ def parse_container_spec(body: JsonFieldReader) -> ContainerSpec:
         stop_signal=body.read_string("StopSignal"),
         stop_timeout_s=body.read_int("StopTimeout") if body.is_set("StopTimeout") else None,
         network_mode=mode,
-        endpoints=_parse_endpoints(body, mode),
+        endpoints=_parse_endpoints(body, mode) if has_network else {},
         restart=restart_policy(host.read_object("RestartPolicy")),
         auto_remove=host.read_bool("AutoRemove"),
         exposed_ports=tuple(_normalize_port(text) for text in body.read_object_map("ExposedPorts")),

@@ -50,6 +50,7 @@ from .resources import apply_update, check_resources
 from .restart_policy import cancels_restart_policy, stop_grace_s, stop_signal
 from .sandbox_builder import SandboxBuilder
 from .supervisor import ContainerSupervisor
+from .unsupported_options import gaps_of_options, warnings_of_options
 from .volumes import Volumes
 
 KILL_TIMEOUT_S = 10.0
@@ -140,11 +141,12 @@ class Containers:
             links=links,
             mounts=mounts,
         )
-        warnings = [*await runtime.warnings_for(container), *warnings]
+        warnings = [*await runtime.warnings_for(container), *warnings, *warnings_of_options(spec.host_config)]
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.create_volume_directories(new_volumes)
         self._supervisor.emit(container, "create")
         self._gaps.record(runtime.gaps_of_options(name_for_user(container), asked))
+        self._gaps.record(gaps_of_options(name_for_user(container), spec.host_config))
         if notice:
             self._gaps.on_stub_in_place_of_program(container)
         notices = _deduplicate_user_notices(self._shown_notices, notice)

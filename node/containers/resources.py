@@ -12,6 +12,7 @@ import msgspec
 
 from ..errors import Conflict, InvalidParameter
 from ..model.container import ContainerRecord, RestartPolicy
+from .unsupported_options import reject_unsupported_options
 
 MEMORY_BYTES_MIN = 6 * 1024 * 1024
 PERIOD_US = range(1_000, 1_000_001)
@@ -29,14 +30,13 @@ UPDATED = (
     "Memory",
     "MemorySwap",
     "MemoryReservation",
-    "CpuRealtimePeriod",
-    "CpuRealtimeRuntime",
 )
 """The fields that `update` changes, unless their value is 0 or empty."""
 
 
 def check_resources(given: Mapping[str, Any], *, updates: bool = False) -> None:
-    """Raise InvalidParameter, with Docker's message, for limits that Docker rejects."""
+    """Raise InvalidParameter or Failed, with Docker's message, for limits that Docker rejects."""
+    reject_unsupported_options(given)
     wrong = [words for is_wrong, words in _validation_rules(given, updates=updates) if is_wrong]
     if wrong:
         raise InvalidParameter(wrong[0])

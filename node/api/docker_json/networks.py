@@ -141,7 +141,7 @@ def render_network_services(entries: Sequence[ServiceInNetwork]) -> dict[str, An
     first_mark = FIRST_MARK - 1 if any(entry.service is None for entry in entries) else FIRST_MARK
     return {
         entry.service.spec.name if entry.service else "": {
-            "VIP": entry.address or "<nil>",
+            "VIP": entry.address,  # Docker 28 sends "<nil>" for none, which the command 29 cannot parse
             "Ports": _describe_ports(entry),
             "LocalLBIndex": first_mark + number if entry.service else 0,
             "Tasks": [

@@ -37,8 +37,6 @@ def test_inspect_follows_every_limit_that_update_changes() -> None:
             "CpuShares": 512,
             "CpusetCpus": "0-1",
             "CpusetMems": "0",
-            "CpuRealtimePeriod": 1_000,
-            "CpuRealtimeRuntime": 500,
             "BlkioWeight": 300,
             "PidsLimit": 50,
         }

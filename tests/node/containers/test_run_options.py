@@ -146,6 +146,7 @@ def test_a_verbose_network_lists_plain_containers_under_no_service() -> None:
         ]
         services = verbose.pop("Services")
         assert verbose == plain
+        assert services[""]["VIP"] == "", "the docker command 29 parses any other text as an address"
         assert {name: [task["Name"] for task in service["Tasks"]] for name, service in services.items()} == {
             "": ["web"]
         }
