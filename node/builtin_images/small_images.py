@@ -5,10 +5,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.system.advice.packages import install_command
-
-from ..errors import Unavailable
 from ..runtime.catalogue import Image
+from . import nginx
 from .accounts import write_account_commands
 from .layers import file_version, write_executable, write_image_skeleton
 from .programs import (
@@ -35,67 +33,6 @@ This message shows that your Docker host works: the docker CLI asked it for a co
 
 END
 """
-
-NGINX_FOLDERS = (
-    "etc/nginx/conf.d",
-    "usr/share/nginx/html",
-    "var/cache/nginx",
-    "var/lib/nginx",
-    "var/log/nginx",
-)
-NGINX_CONF = """\
-user root;
-worker_processes 1;
-pid /run/nginx.pid;
-error_log /dev/stderr notice;
-
-events {
-    worker_connections 1024;
-}
-
-http {
-    include /etc/nginx/mime.types;
-    default_type application/octet-stream;
-    log_format main '$remote_addr - $remote_user [$time_local] "$request" '
-                    '$status $body_bytes_sent "$http_referer" '
-                    '"$http_user_agent" "$http_x_forwarded_for"';
-    access_log /dev/stdout main;
-    sendfile on;
-    keepalive_timeout 65;
-    include /etc/nginx/conf.d/*.conf;
-}
-"""
-"""The nginx.conf of the original image, but nginx runs as root, which may be a container's only user."""
-
-NGINX_SITE = """\
-server {
-    listen 80;
-    server_name localhost;
-    root /usr/share/nginx/html;
-
-    location = / {
-        try_files /index.html @request;
-    }
-    location @request {
-        default_type text/plain;
-        set $here $server_addr;
-        set $there $remote_addr;
-        if ($server_addr ~ ":") {
-            set $here "[$server_addr]";
-            set $there "[$remote_addr]";
-        }
-        return 200 "Server name: $hostname
-Server address: $here:$server_port
-Client address: $there:$remote_port
-
-$request
-Host: $http_host
-User-Agent: $http_user_agent
-";
-    }
-}
-"""
-"""Without an index.html, the front page shows the server, the client and the request."""
 
 REDIS_ENTRYPOINT = """\
 #!/bin/sh
@@ -137,9 +74,10 @@ def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
         if name not in recipe.programs:
             (folder / "usr/bin" / name).symlink_to("busybox")
     write_account_commands(folder)
-    recipe.write_own_files(folder)
     for name, source in recipe.files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(source, folder / name)
+    recipe.write_own_files(folder)
 
 
 def _write_missing_package_managers(folder: Path, image: str, *commands: str) -> None:
@@ -168,28 +106,16 @@ def _iperf3_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
 def _nginx_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
     programs = {"busybox": find_busybox(packages)}
     programs["nginx"] = find_or_download_program("nginx", "nginx", packages)
-    for name in ("bash", "curl"):  # people use them to look into the container, and in health checks
+    # People use them to look into the container, in health checks, and to make a certificate.
+    for name in ("bash", "curl", "openssl"):
         if program := find_installed_program(name):
             programs[name] = program
-    types = "etc/nginx/mime.types"
-    for root in (programs["nginx"].root, Path("/")):
-        if (root / types).is_file():
-            return SmallImageRecipe(programs, _write_nginx_files, {types: root / types})
-    raise Unavailable(f"nginx lacks its file /{types}: {install_command('nginx-common')}")
+    return SmallImageRecipe(programs, _write_nginx_files, nginx.files_of_machine(programs["nginx"], packages))
 
 
 def _write_nginx_files(folder: Path) -> None:
     _write_missing_package_managers(folder, "nginx", "apk", "apt", "apt-get")
-    for name in NGINX_FOLDERS:
-        (folder / name).mkdir(parents=True)
-    (folder / "etc/nginx/nginx.conf").write_text(NGINX_CONF)
-    site = NGINX_SITE
-    if Path("/proc/net/if_inet6").exists():  # as the original's entrypoint decides; localhost may be ::1
-        site = site.replace("listen 80;", "listen 80;\n    listen [::]:80;")
-    (folder / "etc/nginx/conf.d/default.conf").write_text(site)
-    for name, stream in (("access.log", "stdout"), ("error.log", "stderr")):
-        (folder / "var/log/nginx" / name).symlink_to(f"/dev/{stream}")
-    write_executable(folder / "docker-entrypoint.sh", '#!/bin/sh\nexec "$@"\n')
+    nginx.write_files(folder)
 
 
 def _redis_recipe(packages: DebianPackageCache) -> SmallImageRecipe:

@@ -11,7 +11,7 @@ from pathlib import Path
 from shoal.cluster.live import etcd_binary
 from shoal.docker import downloads
 from shoal.docker.compose.program import compose_binary
-from shoal.node.builtin_images import programs
+from shoal.node.builtin_images import nginx, programs
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.errors import NodeError
 from shoal.scenario.files.node_settings import INTERNET
@@ -38,8 +38,12 @@ def _prefetch_redis() -> None:
         raise type(error)(f"the built-in image redis is not ready, because {error}") from None
 
 
+def _prefetch_nginx_module() -> None:
+    nginx.find_stream_module(programs.DebianPackageCache(IMAGES_CACHE))
+
+
 def main() -> None:
-    """Fill the cache with etcd, Compose and Redis."""
+    """Fill the cache with etcd, Compose, Redis and nginx's module `stream`."""
     # The variable is for clusters. They can do without the internet because the set-up uses it.
     os.environ.pop(INTERNET, None)
     for step in (
@@ -47,6 +51,7 @@ def main() -> None:
         _prefetch_etcd,
         compose_binary.find_compose,
         _prefetch_redis,
+        _prefetch_nginx_module,
     ):
         try:
             step()

@@ -46,6 +46,7 @@ PACKAGES: Mapping[str, PackageNames] = {
     "iproute2": PackageNames("ip", "iproute", "iproute2"),
     "iputils-ping": PackageNames("ping", "iputils", "iputils"),
     "libc6-dev": PackageNames("the C library's headers", "glibc-devel", "glibc"),
+    "libnginx-mod-stream": PackageNames("nginx's module stream", "nginx-mod-stream", "nginx-mod-stream"),
     "netcat-openbsd": PackageNames("nc", "netcat", "openbsd-netcat"),
     "nftables": PackageNames("nft", "nftables", "nftables"),
     "nginx-common": PackageNames("nginx", "nginx", "nginx"),
