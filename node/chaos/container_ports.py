@@ -184,7 +184,9 @@ class ContainerFaultInterceptor:
         self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool
     ) -> bool:
         """Let the tracker of calls read a frame, and return whether a fault of calls has dropped it."""
-        is_taken = self._follows_calls and self.calls.observe(place, port, frame, is_outgoing=is_outgoing)
+        if not self._follows_calls or not (is_outgoing or port.is_destination_of(frame)):
+            return False
+        is_taken = self.calls.observe(place, port, frame, is_outgoing=is_outgoing)
         if is_taken:
             drop_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
         return is_taken

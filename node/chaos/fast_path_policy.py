@@ -201,7 +201,7 @@ class FastPathPolicy:
         allowed = AllowlistDraft()
         disturbed = self._of_containers.ports_subject_to_faults()
         for segment in self._board.segments.values():
-            if segment.vtep is not None and segment.vtep.flood:
+            if segment.channel is Channel.CABLE:
                 continue  # the hosts' LAN: only NAT crosses it, because its switches must learn addresses
             name = self._cluster_wide_segment_name(segment)
             for port in segment.bridge.ports.values():

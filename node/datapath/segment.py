@@ -51,6 +51,13 @@ class Port:
     detour: Callable[[bytes], bool] | None = field(default=None, repr=False)
     """Sees each frame for this port, and returns True if it takes the frame (node/host_kernel/bridges.py)."""
 
+    def is_destination_of(self, frame: bytes) -> bool:
+        """Return whether a frame is for this port, and not a flooded copy of one for an unknown address."""
+        if frame[:6] == self.mac or frame[0] & 1 or self.segment is None:
+            return True
+        learned = self.segment.bridge.addresses.learned.get(frame[:6])
+        return learned is not None and learned.destination is self
+
     def join(self, segment: Segment) -> None:
         """Set the port's segment, and its observation points there."""
         self.segment = segment
@@ -138,6 +145,18 @@ class Segment:
         self.outward: dict[str, ObservationPoint] = {}
         self.inward: dict[str, ObservationPoint] = {}
         """The observation points of frames in its tunnel to, and from, each peer, as a cache."""
+
+    @property
+    def is_flooding_overlay(self) -> bool:
+        """Whether it is an overlay that floods. On the LAN, a host's interface filters by address instead."""
+        return self.vtep is not None and self.vtep.flood and self.channel is Channel.DATA
+
+    def learn_from_tunnel(self, mac: bytes, peer: str, now: float) -> None:
+        """Learn that a MAC address is at another node. It may have moved there, as that of VRRP does."""
+        assert self.vtep is not None, "the frame has come through it"
+        if peer in self.vtep.peers or not self.vtep.learns_only_from_peers:
+            self.vtep.addresses.learn_source_mac(mac, peer, now)
+            self.bridge.addresses.learned.pop(mac, None)
 
     def create_observation_point(self, stage: str, peer: str) -> ObservationPoint:
         """Create and cache the packet capture point for this segment's tunnel traffic with ``peer``.

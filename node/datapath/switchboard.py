@@ -310,20 +310,21 @@ def _deliver_from_tunnel(board: Switchboard, segment: Segment, source: str, fram
         board._drop(DropReason.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
         return
     if vtep.learning:
-        vtep.addresses.learn_source_mac(frame[6:12], source, now)
+        segment.learn_from_tunnel(frame[6:12], source, now)
     if not frame[0] & 1:
         out = segment.bridge.addresses.find_destination(frame[0:6], now)
-        if out is None:
-            board._drop(DropReason.NO_FORWARDING_ENTRY, segment, "", frame, now)
-        else:
+        if out is not None:
             board._flows.add_incoming(segment, frame, out)
             board._deliver_to_port(segment, out, frame, now)
-        return
+            return
+        if not segment.is_flooding_overlay:
+            board._drop(DropReason.NO_FORWARDING_ENTRY, segment, "", frame, now)
+            return
     outs = segment.bridge.ports_receiving_broadcasts()
     if not outs:
         board._drop(DropReason.NO_RECEIVER, segment, "", frame, now)
         return
-    board.counters.copies += len(outs) - 1
+    board.counters.copies += (len(outs) - 1) * segment_count(frame)
     for out in outs:
         board._deliver_to_port(segment, out, frame, now)
 

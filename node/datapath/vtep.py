@@ -38,6 +38,7 @@ class Vtep:
         self.flood = flood
         """Whether unknown unicast and multicast frames go to all peers (head-end replication)."""
         self.learning = learning
+        self.learns_only_from_peers = False
         self.is_encrypted = False
         """Whether its frames leave only in ESP, and are accepted only from ESP."""
         self.peers_only = False

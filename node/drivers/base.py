@@ -43,6 +43,8 @@ class NetworkJoinResult:
     gateway6: str = ""
     on_link: bool = False
     """The default routes have no gateway (`default dev eth0`), for each family that the endpoint has."""
+    stands_for_bridge: bool = False
+    """Whether multicasts and broadcasts take this interface, as if it had a bridge's default route."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,10 @@ bridge is created (moby: drivers/overlay, peerdb.go).
 
 A MAC address is 02:42 followed by the IPv4 address, so a reused IP address keeps its MAC. The containers' MTU
 leaves room for the tunnel's headers. With the option `encrypted`, frames between nodes travel in IPsec ESP.
+
+With Shoal's own option `shoal.flood`, an overlay stands for one bridge. A node then copies broadcasts,
+multicasts and frames for unknown addresses to each node with an endpoint, and learns where those addresses
+are. ARP for the address of an endpoint is still answered locally.
 """
 
 import contextlib
@@ -20,13 +24,13 @@ from ..datapath.segment import Port, Segment
 from ..datapath.vtep import Vtep
 from ..model.address import format_mac, mac_from_ipv4, parse_cidr, parse_ipv4, parse_mac
 from ..model.encryption import is_encrypted
-from ..model.network import EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
+from ..model.network import FLOOD_OPTION, EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
 from ..stack.sandbox import Sandbox
 from ..wire import esp
 from ..wire.vxlan import OVERHEAD_BYTES
 from .base import Driver, NetworkJoinResult, RemoteEndpointAddresses
 from .machine import HostNetworkHardware
-from .options import MTU_MIN, mtu_option
+from .options import MTU_MIN, boolean_option, mtu_option
 
 UNDERLAY_MTU_DEFAULT = 1500
 DIRECT_RETURN_OPTION = "dsr"
@@ -68,8 +72,9 @@ class OverlayDriver(Driver):
     """Endpoints on other nodes and the index of their subnet, by network and endpoint."""
 
     def validate_options(self, spec: NetworkSpec) -> None:
-        """Reject an invalid MTU and the unsupported option `dsr`. Raises NodeError."""
+        """Reject invalid values, and the unsupported option `dsr`. Raises NodeError."""
         mtu_option(spec.options, UNDERLAY_MTU_DEFAULT)
+        boolean_option(spec.options, FLOOD_OPTION, default=False)
         if DIRECT_RETURN_OPTION in spec.options:
             raise errors.NotImplemented(
                 f"{DIRECT_RETURN_OPTION} is not supported: tasks answer through the balancer. Leave it out"
@@ -131,7 +136,7 @@ class OverlayDriver(Driver):
                     FileExistsError
                 ):  # another network of the container has that route already
                     sandbox.stack.routes.add(other.subnet, network.subnets[index].gateway, endpoint.interface)
-        return NetworkJoinResult(endpoint.interface)
+        return NetworkJoinResult(endpoint.interface, stands_for_bridge=_floods(network))
 
     async def remove_endpoint_interface(
         self, network: NetworkRecord, endpoint: EndpointRecord, sandbox: Sandbox
@@ -163,7 +168,8 @@ class OverlayDriver(Driver):
             )
 
     def _create_subnet_bridge_and_tunnel(self, network: NetworkRecord, index: int) -> OverlaySubnetState:
-        vtep = Vtep(network.vnis[index])
+        vtep = Vtep(network.vnis[index], flood=_floods(network), learning=_floods(network))
+        vtep.learns_only_from_peers = _floods(network)  # else a dropped node would get its tunnel back
         vtep.is_encrypted = is_encrypted(network)
         for address in self._static_peers.get(network.name, ()):
             # Endpoints behind a static peer are not in the store, so flooding and learning must find them.
@@ -203,6 +209,10 @@ class OverlayDriver(Driver):
             _remove_peer_entries(subnetwork, peer)
 
 
+def _floods(network: NetworkRecord) -> bool:
+    return boolean_option(network.options, FLOOD_OPTION, default=False)
+
+
 def _endpoint_mtu(network: NetworkRecord) -> int:
     """Return the MTU of the network's endpoints: the underlay's MTU minus the overhead of VXLAN and ESP."""
     path_mtu = mtu_option(network.options, UNDERLAY_MTU_DEFAULT)
@@ -213,6 +223,7 @@ def _add_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddres
     mac = parse_mac(peer.mac)
     subnetwork.segment.neighbors.set_mac(parse_cidr(peer.address)[0], mac)
     subnetwork.vtep.static[mac] = peer.underlay_address
+    subnetwork.vtep.addresses.learned.pop(mac, None)  # its first frames may have come before its record
     subnetwork.vtep.add_peer(peer.underlay_address)
     subnetwork.address_users[peer.address] += 1
 

@@ -145,6 +145,8 @@ class FlowMeter:
         router = self._transit.router_owning_port(port.name)
         if is_outgoing and not isinstance(router, LoadBalancerSandbox):
             return
+        if not (is_outgoing or port.is_destination_of(frame)):
+            return
         if port is self.uplink_port or (head := ip.peek_ip_header_in_frame(frame)) is None:
             return
         size = len(frame) - HEADER_BYTES

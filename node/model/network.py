@@ -17,6 +17,8 @@ def address_family_of(text: str) -> Family:
     return 6 if ":" in text else 4
 
 
+FLOOD_OPTION = "shoal.flood"
+"""An overlay option: whether the network floods between hosts, as one bridge would."""
 LAN_SUBNET6 = "fd00:5ea::/64"
 """The IPv6 subnet of the hosts' LAN."""
 

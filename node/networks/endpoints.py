@@ -243,7 +243,9 @@ class EndpointLifecycle:
         interfaces.add_sysctls(running, completed.interface, spec)
         zone = self._zones.by_network.get(network.id)
         running.add_network_attachment(
-            SandboxNetworkAttachment(network, completed, spec, zone, info.gateway_service, info.on_link)
+            SandboxNetworkAttachment(
+                network, completed, spec, zone, info.gateway_service, info.on_link, info.stands_for_bridge
+            )
         )
         _emit_network_event(self._events, "connect", network, endpoint.container)
 

@@ -7,6 +7,7 @@ from functools import cached_property
 
 from ..dns.resolver import Resolver, ZoneWithAliases
 from ..dns.zone import Zone
+from ..model.address import format_ip
 from ..model.failpoint import Failpoint, no_fault
 from ..model.network import FAMILIES, EndpointRecord, EndpointSpec, Family, NetworkRecord
 from ..stack.interface import LOOPBACK
@@ -14,6 +15,8 @@ from ..stack.sandbox import Sandbox
 from .name_server import NameServer
 
 EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
+GROUPS = "224.0.0.0/4", "255.255.255.255/32"
+"""The multicast and broadcast addresses that lie in no subnet, and so follow the default route."""
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,8 @@ class SandboxNetworkAttachment:
     """Whether to attach the container to docker_gwbridge if none of its networks gives it a gateway."""
     on_link: bool = False
     """Whether its default routes need no gateway."""
+    stands_for_bridge: bool = False
+    """Whether it is an overlay in place of a bridge, which would have had a gateway."""
 
     @cached_property
     def default_route_families(self) -> tuple[Family, ...]:
@@ -77,6 +82,8 @@ class RunningSandbox:
         self._name_server: NameServer | None = None
         self._default_routes: dict[Family, tuple[str, str] | None] = {}
         """The gateway and interface that each family's default route was given."""
+        self._group_interface = ""
+        """The interface that has the routes to GROUPS, if any has."""
 
     @property
     def interface_names(self) -> set[str]:
@@ -166,6 +173,7 @@ class RunningSandbox:
             return
         for family in FAMILIES:
             self._update_default_route(family)
+        self._update_group_routes()
         named = sorted(
             (attachment for attachment in self.attachments.values() if attachment.zone is not None),
             key=_dns_lookup_order,
@@ -188,6 +196,34 @@ class RunningSandbox:
         if way is not None:
             with contextlib.suppress(OSError):  # a program has deleted the route to the gateway
                 self.sandbox.stack.routes.add(EVERYWHERE[family], way[0] or None, way[1])
+
+    def _update_group_routes(self) -> None:
+        """Route multicasts and broadcasts into the overlay whose bridge would have had the default route.
+
+        Most programs name no interface when they send to a group or join it. They would get docker_gwbridge.
+        """
+        chosen = min(
+            (
+                attachment
+                for attachment in self.attachments_except_gwbridge
+                if 4 in attachment.default_route_families
+                or (attachment.stands_for_bridge and not attachment.network.internal)
+            ),
+            key=lambda attachment: (-attachment.spec.gateway_priority, attachment.network.name),
+            default=None,
+        )
+        interface = chosen.endpoint.interface if chosen is not None and chosen.stands_for_bridge else ""
+        if interface == self._group_interface:
+            return
+        routes = self.sandbox.stack.routes
+        for route in routes.routes_via_interface(self._group_interface):
+            if f"{format_ip(route.destination)}/{route.prefix}" in GROUPS:
+                routes.delete(route)
+        self._group_interface = interface
+        if interface:
+            for group in GROUPS:
+                with contextlib.suppress(FileExistsError):  # a program has added it
+                    routes.add(group, None, interface)
 
     async def apply_pending_changes(self) -> None:
         """Apply pending changes to the sandbox's network and /etc files, and wait until programs see them.

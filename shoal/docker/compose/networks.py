@@ -7,6 +7,7 @@ from typing import Any
 
 from shoal.docker.compose import deploy
 from shoal.docker.compose.names import Model, network_name, run_name
+from shoal.node.model.network import FLOOD_OPTION
 from shoal.node.networks.bootstrap import INGRESS, INGRESS_SUBNET
 from shoal.node.state.ipam import LOCAL_POOLS
 from shoal.scenario.schema.containers import ScenarioNetwork
@@ -90,8 +91,9 @@ def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> Scenar
     blocks6 = [block for block in blocks if has_ipv6 and block not in blocks4]
     block: Mapping[str, Any] = next(iter(blocks4), {})
     block6: Mapping[str, Any] = next(iter(blocks6), {})
+    options = network.get("driver_opts", {})
     if driver == "bridge" and len(hosts) > 1:
-        driver = "overlay"
+        driver, options = "overlay", {FLOOD_OPTION: "true", **options}
     ip_range, gateway = block.get("ip_range", ""), block.get("gateway", "")
     pool, fixed = parse_subnet(ip_range or block.get("subnet", "")), fixed_addresses(model, key)
     if driver == "overlay" and pool is not None:
@@ -114,7 +116,7 @@ def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> Scenar
         range6=block6.get("ip_range", ""),
         gateway6=block6.get("gateway", ""),
         internal=network.get("internal", False),
-        options=network.get("driver_opts", {}),
+        options=options,
         on=() if driver == "overlay" else (*hosts,),
     )
 
