@@ -23,6 +23,7 @@ from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, app
 from .chaos.fast_path_policy import FastPathPolicy, TranslatingHost
 from .chaos.kinds import Plane
 from .chaos.lan_link import FaultyLanLink
+from .chaos.link_faults import LinkFaultApplier
 from .chaos.outside import FaultyTelemetry
 from .chaos.places import ContainerLocator
 from .chaos.store import FaultyStore
@@ -218,6 +219,8 @@ class Agent:
             self.switchboard, self.faults, deps.clock, self.clock.now, places, transit
         )
         self.own.listeners.append(lambda _: self.container_faults.on_containers_changed())
+        link_faults = LinkFaultApplier(self.machine.links, self.faults, deps.clock, places)
+        self.own.listeners.append(lambda _: link_faults.on_containers_changed())
 
     def _build_drivers(self) -> None:
         config, deps = self.config, self.deps
@@ -562,7 +565,7 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         agent.machine, uplink.port, uplink.link, handover.list_offers, uplink.offload_site_link
     )
     fast_path_policy.offload_link = agent.site.offload_link
-    agent.site.on_links_changed = fast_path_policy.notify_listeners
+    agent.site.on_links_changed = agent.machine.links.on_changed = fast_path_policy.notify_listeners
     agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners_soon
     for cache in agent.caches.values():
         cache.listeners.append(lambda _: fast_path_policy.on_records_changed())

@@ -38,8 +38,16 @@ from .frame_attributes import (
 )
 from .impairments.agent import ClockSkew
 from .impairments.calls import CallFault
+from .impairments.carrier import LinkDown
 from .kinds import Mode, Plane
-from .places import NO_PLACE, ContainerLocation, ContainerLocator, container_selector_names, namespace_owner
+from .places import (
+    HOST,
+    NO_PLACE,
+    ContainerLocation,
+    ContainerLocator,
+    container_selector_names,
+    namespace_owner,
+)
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
 from .runs import Applying, TreatedParts
 from .senders import REFUSAL
@@ -110,7 +118,8 @@ class ContainerFaultInterceptor:
 
     def _active_faults(self) -> list[Fault]:
         in_force = (seen.fault for seen in self._table.list_active_faults(self._clock.now()))
-        return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
+        of_frames = (fault for fault in in_force if not isinstance(fault.kind, LinkDown))
+        return [fault for fault in of_frames if Plane.CONTAINERS in fault.scope.planes]
 
     def ports_subject_to_faults(self) -> frozenset[str]:
         """Return the ports that must stay off the fast path, for faults or because calls are followed."""
@@ -352,6 +361,9 @@ def describe_unaffected_containers(
         return f"the clock of real programs stays right: they use that of this machine ({real})"
     if not scope.containers:
         return ""
+    in_host = [record.name for record in chosen if namespace_owner(record, known) == HOST]
+    if in_host and isinstance(fault.kind, LinkDown):
+        return f"{in_host[0]} uses the network of its host, and has no link of its own: use a partition"
     others = [record for record in running if matches_any_name(record, scope.to)]
     for target, other in product(chosen, others):
         if target is not other and namespace_owner(target, known) == namespace_owner(other, known):

@@ -101,7 +101,7 @@ class IpvlanDriver(ParentInterfaceDriverBase):
         for address in endpoint.addresses:
             interface.add_address(address)
         ipvlan.static.update({own.address: port for own in interface.all_addresses})
-        board.plug(parent.segment, port)
+        self._machine.plug_port(parent.segment, port, sandbox, name)
         self._ports[endpoint.id] = port
         if ipvlan.is_l3:
             return NetworkJoinResult(name, gateway_service=False, on_link=not is_internal_network(network))

@@ -19,6 +19,7 @@ from ..model.address import format_mac, host_mac, mac_from_ipv4, parse_ipv4, par
 from ..model.network import lan_address6
 from ..stack.sandbox import Sandbox
 from .firewall import Firewall
+from .links import LinkTable
 
 LAN_VNI = 1
 """The VNI of the LAN's frames. They have a UDP port of their own, so overlays may use the same VNI."""
@@ -43,6 +44,8 @@ class HostNetworkHardware:
         self.rng = rng
         self.veth_ports: dict[str, Port] = {}
         """The ports of the containers on bridges, by the name of the host's end of their veth pair."""
+        self.links = LinkTable()
+        host.has_carrier_at_veth = lambda name: self.veth_ports[name].up
         self._macs_from_addresses = config.bridge_macs == "address"
         self._lan_vtep = Vtep(LAN_VNI, flood=True, learning=True)
         self._vlans: dict[int, Segment] = {}
@@ -87,12 +90,18 @@ class HostNetworkHardware:
         addresses = (address,) if isinstance(address, str) else address
         for cidr in filter(None, addresses):
             made.add_address(cidr)
-        self.switchboard.plug(segment, port)
+        self.plug_port(segment, port, sandbox, interface)
         return port
+
+    def plug_port(self, segment: Segment, port: Port, sandbox: Sandbox, interface: str) -> None:
+        """Connect the port of a sandbox's interface to a segment."""
+        self.switchboard.plug(segment, port)
+        self.links.add(port, sandbox, interface)
 
     def detach_port(self, port: Port, sandbox: Sandbox, interface: str) -> None:
         """Unplug a port from its segment, and remove its interface from the sandbox."""
         self.switchboard.unplug_port(port)
+        self.links.remove(port)
         sandbox.remove_interface(interface)
 
     def notify_links_changed(self) -> None:

@@ -15,6 +15,7 @@ from ..drivers.machine import HostNetworkHardware
 from ..wire import discovery, ethernet
 from .audit import Occasion
 from .gate import KernelLink
+from .netlink import KernelNetwork
 
 
 class Veth(NamedTuple):
@@ -34,6 +35,8 @@ class KernelBridges:
         self._machine, self._kernel, self._happened = machine, kernel, happened
         self.veths: dict[str, Veth] = {}
         self._by_mac: dict[tuple[str, bytes], str] = {}
+        self._finished: set[int] = set()
+        """The indexes of the veths that the keeper has finished making."""
 
     def connect(self, ready: Collection[str], *, is_forwarding: bool) -> None:
         """Use the veths that are ``ready``. Only if ``is_forwarding``, frames between them are diverted."""
@@ -50,6 +53,18 @@ class KernelBridges:
             # Between isolated ports, the switchboard passes only links, for which the kernel has no rules.
             if is_forwarding and not veth.port.isolated:
                 veth.port.detour = partial(self._divert, veth)
+
+    def find_ports_set_down(self, network: KernelNetwork) -> set[str]:
+        """Return the ports of the containers whose veth a user has set down."""
+        ports = self._machine.veth_ports
+        devices = [device for name, device in network.devices.items() if name in ports]
+        # A new veth is down too, until it joins its bridge.
+        self._finished = {
+            device.index
+            for device in devices
+            if device.is_up or device.master or device.index in self._finished
+        }
+        return {ports[one.name].name for one in devices if one.index in self._finished and not one.is_up}
 
     def entrance(self, device: str, sender: bytes) -> str:
         """Return the device at which a frame from the MAC address ``sender`` enters a host's interface."""

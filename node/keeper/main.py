@@ -35,6 +35,7 @@ class Keeper:
         self._connection = connection
         self._programs = ContainerProcessManager(lambda message: self._send_message(message, []))
         networks = NetworkNamespaceManager(node)
+        self._carriers = networks.carriers
         self._requests = (
             NetworkRequestHandlers(networks),
             HostRequestHandlers(networks, self._programs),
@@ -67,6 +68,7 @@ class Keeper:
         poll.register(self._connection, select.POLLIN)
         poll.register(woken, select.POLLIN)
         poll.register(self._programs.id_watcher, select.POLLIN)
+        poll.register(self._carriers, select.POLLIN)
         has_memory, next_look = "memory" in control_groups.available_controllers(), 0.0
         while True:
             if has_memory and time.monotonic() >= next_look:
@@ -80,6 +82,8 @@ class Keeper:
                     self._programs.reap_exited_children()
                 elif ready == self._programs.id_watcher.fileno():
                     self._programs.id_watcher.answer_calls()
+                elif ready == self._carriers.fileno():
+                    self._carriers.follow()
                 elif not self._handle_next_request():
                     self._programs.shut_down()
                     return

@@ -61,6 +61,14 @@ class HostNetworkDeviceMirror:
         self.uplinks: dict[str, tuple[str, int]] = {}
         """By device: the name and index of its outer end. A bridge has a further port for that."""
 
+    def list_veth_pairs(self) -> list[tuple[int, str]]:
+        """Return the index of each container's outer end, with the name of its stand-in's outer end."""
+        return [
+            (device["index"], self.uplinks[name][0])
+            for name, device in self._shown.items()
+            if "index" in device and name in self.uplinks
+        ]
+
     def require_bridges(self) -> None:
         """Raise OSError if the kernel cannot make the bridges that uplinks need."""
         if not (self._has_bridges and self._has_rules):

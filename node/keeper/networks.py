@@ -20,6 +20,7 @@ from shoal.system.linux.links import set_link_up
 from ..model.host_marks import DNS_TABLE
 from . import interfaces as devices
 from . import offloads
+from .carriers import CarrierFollower
 from .diversion import FrameDiversion
 from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
 from .netns_switch import create_netns, inside_netns
@@ -113,6 +114,7 @@ class NetworkNamespaceManager:
         self._veth_options = "" if node else _WITHOUT_FAST_PATH
         self.home = os.open("/proc/self/ns/net", os.O_RDONLY)
         self.by_name: dict[str, ContainerNetworkNamespace] = {}
+        self.carriers = CarrierFollower()
         self._made = 1
         with open("/proc/self/gid_map") as file:
             first, _, count = file.readlines()[-1].split()
@@ -277,6 +279,11 @@ class NetworkNamespaceManager:
         ]
         with self.enter_namespace(network):
             network.mirrors.sync_devices(wanted, ends)
+        self._follow_carriers()
+
+    def _follow_carriers(self) -> None:
+        mirrors = (network.mirrors for network in self.by_name.values() if network.mirrors is not None)
+        self.carriers.set_pairs(pair for mirror in mirrors for pair in mirror.list_veth_pairs())
 
     def allocate_veth_name_and_index(self) -> tuple[str, int]:
         """Allocate a name and an interface index for the end of a veth pair that is outside the container."""
@@ -315,3 +322,5 @@ class NetworkNamespaceManager:
             if network.vxlan_port is not None:
                 network.vxlan_port.close()
             os.close(network.namespace)
+            if network.mirrors is not None:
+                self._follow_carriers()

@@ -12,7 +12,7 @@ import socket
 import struct
 
 _ETHTOOL = 0x8946
-_GET_STRINGS, _COUNT_STRINGS, _SET_FEATURES = 0x1B, 0x37, 0x3B
+_GET_LINK, _GET_STRINGS, _COUNT_STRINGS, _SET_FEATURES = 0x0A, 0x1B, 0x37, 0x3B
 _FEATURES = 4
 _NAME_BYTES = 32
 UDP_SEGMENTS_SINCE = (6, 2)
@@ -40,6 +40,11 @@ def disable_unsupported_offloads(interface: str) -> None:
     # Each block has 32 features: which of them to change, and their new values.
     blocks = [struct.pack("II", chosen >> first & 0xFFFFFFFF, 0) for first in range(0, len(names), 32)]
     _ethtool(interface, struct.pack("II", _SET_FEATURES, len(blocks)) + b"".join(blocks))
+
+
+def has_link(interface: str) -> bool:
+    """Return whether an interface is up and has a carrier. Its flag IFF_RUNNING would lag. Raises OSError."""
+    return bool(struct.unpack("II", _ethtool(interface, struct.pack("II", _GET_LINK, 0)))[1])
 
 
 @functools.cache

@@ -93,8 +93,10 @@ def _run_show_command(process: Process, kind: str, words: list[str], version: in
     """
     view = process.sandbox.describe_network_namespace()
     bridges = process.sandbox.bridges
-    interfaces = [*view.interfaces, *_host_side_veth_interfaces(view.interfaces, bridges)]
-    masters = {veth: bridge for bridge, veths in bridges.items() for veth in veths}
+    interfaces = list(view.interfaces)
+    for veth in _host_side_veth_interfaces(view.interfaces, bridges):
+        interfaces.append(veth if process.sandbox.has_carrier_at_veth(veth.name) else veth.without_carrier())
+    masters = {name: bridge for bridge, veths in bridges.items() for name in veths}
     if len(words) > 1 or (words and all(words[0] != interface.name for interface in interfaces)):
         raise UnsupportedUsage(f"{kind} {' '.join(words)}")
     if version and kind == "address":

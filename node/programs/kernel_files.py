@@ -91,7 +91,7 @@ def _interface_files(interface: InterfaceSnapshot) -> dict[str, object]:
     files: dict[str, object] = {
         "address": interface.mac,
         "broadcast": interface.broadcast_mac,
-        "carrier": 1,
+        "carrier": int(interface.has_carrier),
         "ifindex": interface.index,
         "iflink": interface.peer_index or interface.index,
         "mtu": interface.mtu,

@@ -183,7 +183,8 @@ def _format_interface(view: InterfaceSnapshot) -> str:
             lines.append(f"inet addr:{address.ip}{broadcast}  Mask:{address.netmask}")
         else:
             lines.append(f"inet6 addr: {own.cidr} Scope:{own.scope.title()}")
-    flags = "LOOPBACK RUNNING" if is_loopback else "BROADCAST RUNNING MULTICAST"
+    running = " RUNNING" if view.has_carrier else ""
+    flags = "LOOPBACK RUNNING" if is_loopback else f"BROADCAST{running} MULTICAST"
     lines += [
         f"UP {flags}  MTU:{view.mtu}  Metric:1",
         f"RX packets:{view.received.packets} errors:0 dropped:{view.received.dropped}",

@@ -1,6 +1,6 @@
 """Snapshots of a network namespace, for `ip addr`, `ip route`, `ip neigh` and `ss`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ..model.address import BROADCAST_MAC, format_ip, format_mac, is_link_local
 from .interface import Interface, InterfaceAddress, TrafficCounter
@@ -51,6 +51,16 @@ class InterfaceSnapshot:
     addresses: tuple[AddressSnapshot, ...]
     received: TrafficCounterSnapshot
     sent: TrafficCounterSnapshot
+
+    @property
+    def has_carrier(self) -> bool:
+        """Whether its link is up."""
+        return "LOWER_UP" in self.flags
+
+    def without_carrier(self) -> InterfaceSnapshot:
+        """Return the interface as it is shown while its link is down."""
+        flags = (flag for flag in self.flags if flag != "LOWER_UP")
+        return replace(self, flags=("NO-CARRIER", *flags), state="DOWN")
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +122,7 @@ def _interface_snapshot(interface: Interface) -> InterfaceSnapshot:
     flags = ["LOOPBACK"] if is_loopback else ["BROADCAST", "MULTICAST"]
     if interface.no_arp:
         flags.append("NOARP")
-    return InterfaceSnapshot(
+    snapshot = InterfaceSnapshot(
         index=interface.index,
         name=interface.name,
         flags=(*flags, "UP", "LOWER_UP"),
@@ -127,6 +137,7 @@ def _interface_snapshot(interface: Interface) -> InterfaceSnapshot:
         received=_traffic_counter_snapshot(interface.received),
         sent=_traffic_counter_snapshot(interface.sent),
     )
+    return snapshot if interface.has_carrier else snapshot.without_carrier()
 
 
 def _address_snapshot(own: InterfaceAddress, is_loopback: bool) -> AddressSnapshot:

@@ -100,6 +100,7 @@ class Interface:
     sent: TrafficCounter = field(default_factory=TrafficCounter)
     link_local: InterfaceAddress | None = None
     """The link-local IPv6 address derived from the MAC; None while there is no other IPv6 address."""
+    has_carrier: bool = True
     no_arp: bool = False
     """Linux's IFF_NOARP: no address is resolved, and frames go to the interface's own MAC address."""
     device_id: int = 0

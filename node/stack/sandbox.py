@@ -54,6 +54,8 @@ class Sandbox:
         """Hook that makes bound ports reachable from the real machine. share_namespace() copies it."""
         self.bridges: dict[str, dict[str, str]] = {}
         """A host's bridges by name, each with the MAC addresses of its veths by name. Only for display."""
+        self.has_carrier_at_veth: Callable[[str], bool] = lambda name: True
+        """Whether one of the veths in ``bridges`` has a carrier."""
         self.tunnel_port = 0
         """The UDP port that a host holds for VXLAN; 0 outside a swarm."""
         self.link_listeners: list[Callable[[], None]] = []
@@ -117,6 +119,12 @@ class Sandbox:
     def remove_interface(self, name: str) -> None:
         """Remove an interface with its addresses, routes and neighbours. Raises OSError ENODEV."""
         self.stack.remove_interface(name)
+
+    def set_carrier(self, name: str, *, has_carrier: bool) -> None:
+        """Give an interface its carrier, or take it away. Its addresses and routes stay."""
+        self.stack.interfaces[name].has_carrier = has_carrier
+        if not has_carrier:
+            self.stack.forget_neighbors(name)  # Linux: arp_evict_nocarrier
 
     def announce_addresses(self, name: str, how: GratuitousArpSchedule = ONCE) -> None:
         """Send gratuitous ARPs (RFC 5227) and neighbour advertisements for the addresses of an interface.

@@ -102,9 +102,13 @@ class IpStack:
         self._on_addresses_changed(interface)
         for route in self.routes.routes_via_interface(name):
             self.routes.delete(route)
-        for _ in range(self.resolution.neighbors.remove_neighbors(name)):
-            self.counters.record_drop(DropReason.NEIGHBOR_UNREACHABLE)
+        self.forget_neighbors(name)
         del self.interfaces[name]
+
+    def forget_neighbors(self, interface: str) -> None:
+        """Remove the neighbours of an interface, and drop the packets that wait for them."""
+        for _ in range(self.resolution.neighbors.remove_neighbors(interface)):
+            self.counters.record_drop(DropReason.NEIGHBOR_UNREACHABLE)
 
     def is_forwarding_enabled(self, version: int) -> bool:
         """Whether the stack acts as a router for this IP version (4 or 6)."""

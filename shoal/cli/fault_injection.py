@@ -39,7 +39,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.schema.fault_steps import ClockSkewStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep, LinkDownStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
 from shoal.scenario.schema.site_members import describe_outsiders, site_names, with_site_members
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
@@ -223,7 +223,8 @@ def inject_and_print_fault(
         click.echo(f"{outsiders[0].upper()}{outsiders[1:]}.", err=True)
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
-    if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
+    planes = {plane for _, injection in node_injections for plane in injection.scope.planes}
+    if planes & {Plane.DATA, Plane.CONTAINERS} and not isinstance(step, LinkDownStep):
         if not all(is_plain(injection.kind, injection.scope) for _, injection in node_injections):
             warn_of_slow_path(cluster)
         elif any(isinstance(injection.kind, Loss) for _, injection in node_injections):
@@ -276,11 +277,12 @@ def _plan_injections(
     except InvalidParameter as error:
         raise ClusterError(str(error)) from None
     _reject_store_fault_without_store(cluster, node_injections)
-    _check_target_networks(entries[0], step.networks, node_injections[0][1].scope.planes)
     # A node that is down needs no fault: the other side has it.
     node_injections = [injection for injection in node_injections if injection[0] in able]
     if not node_injections:
         raise ClusterError("none of these hosts is running")
+    targets = [cluster.node_by_name(node) for node, _ in node_injections]
+    _check_target_networks([*targets, entries[0]], step.networks, node_injections[0][1].scope.planes)
     return node_injections
 
 
@@ -317,27 +319,43 @@ def _reject_store_fault_without_store(
         raise ClusterError(f'cluster "{cluster.name}" has no swarm, so it has no store')
 
 
-def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Sequence[Plane]) -> None:
-    engine = EngineClient(entry.config.socket_path)
+def _check_target_networks(
+    entries: list[NodeEntry], networks: Sequence[str], planes: Sequence[Plane]
+) -> None:
+    """Raise ClusterError unless a host knows each network. A bridge may exist on only one of them."""
     for network in networks:
         if network == LAN or network.isdecimal():
             continue
-        try:
+        errors = []
+        for entry in entries:
             try:
-                shown = engine.send(api.networks.inspect(network))
-            except EngineApiError:  # a worker shows an unused overlay only by scope
-                shown = engine.send(api.networks.inspect(network, scope="swarm"))
-        except EngineApiError as error:
-            if entry.no_access and not (error.status or error.is_late):
-                click.echo(f'Shoal cannot check that the network "{network}" exists: {error}.', err=True)
-                continue
-            raise ClusterError(f"{entry.config.name}: {error}") from None
-        if shown.name != network:  # Docker finds networks by id, too; faults do not
-            raise ClusterError(f"a fault finds a network by its name: write --network {shown.name}")
-        if shown.driver in ("bridge", "macvlan", "ipvlan") and Plane.CONTAINERS not in planes:
-            raise ClusterError(
-                f'"{network}" is not an overlay, so hosts cannot identify its packets: add --plane containers'
-            )
+                _check_network_on_host(entry, network, planes)
+                break
+            except EngineApiError as error:
+                errors.append(f"{entry.config.name}: {error}")
+        else:
+            raise ClusterError(errors[0])
+
+
+def _check_network_on_host(entry: NodeEntry, network: str, planes: Sequence[Plane]) -> None:
+    """Raise EngineApiError if the host lacks the network, and ClusterError if a fault cannot select it."""
+    engine = EngineClient(entry.config.socket_path)
+    try:
+        try:
+            shown = engine.send(api.networks.inspect(network))
+        except EngineApiError:  # a worker shows an unused overlay only by scope
+            shown = engine.send(api.networks.inspect(network, scope="swarm"))
+    except EngineApiError as error:
+        if entry.no_access and not (error.status or error.is_late):
+            click.echo(f'Shoal cannot check that the network "{network}" exists: {error}.', err=True)
+            return
+        raise
+    if shown.name != network:  # Docker finds networks by id, too; faults do not
+        raise ClusterError(f"a fault finds a network by its name: write --network {shown.name}")
+    if shown.driver in ("bridge", "macvlan", "ipvlan") and Plane.CONTAINERS not in planes:
+        raise ClusterError(
+            f'"{network}" is not an overlay, so hosts cannot identify its packets: add --plane containers'
+        )
 
 
 def _inject_on_all_nodes(

@@ -27,6 +27,7 @@ from shoal.docker import api
 from shoal.docker.api.client import EngineClient
 from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.changes import FaultChange
+from shoal.node.chaos.impairments.carrier import LinkDown
 from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
@@ -314,11 +315,17 @@ async def capture_during[Result](
     faults = [
         (name, seen)
         for (name, identity), seen in after.items()
-        if seen.hits > (before[name, identity].hits if (name, identity) in before else 0)
-        and FRAME_PLANES & set(seen.fault.scope.planes)
+        if _has_acted(seen, before.get((name, identity))) and FRAME_PLANES & set(seen.fault.scope.planes)
     ]
     dropping = tuple(count_link_drops(statuses.values()) - drops_before)
     return ClusterCapture(cluster, steps, tuple(faults), missed, dropping), result
+
+
+def _has_acted(seen: ActiveFault, before: ActiveFault | None) -> bool:
+    """Return whether a fault has hit a packet since ``before``, or still holds a link down."""
+    if before is None or isinstance(seen.fault.kind, LinkDown):
+        return seen.hits > 0
+    return seen.hits > before.hits
 
 
 def path_of_probe(

@@ -159,6 +159,13 @@ class Container:
         """Cut the container off from all other containers, in both directions, for ``seconds``."""
         self._session.do("partition", {"containers": [self.name], "for": seconds})
 
+    def link_down(self, *networks: str, seconds: float) -> None:
+        """Take the container's links to these networks down for ``seconds``; by default all its links.
+
+        Unlike in a partition, its interfaces lose their carrier.
+        """
+        self._session.do("link-down", {"containers": [self.name], "networks": [*networks], "for": seconds})
+
 
 def _describe_exit(container: Container) -> str:
     """Describe why a container is not running, as text to append to a timeout message.

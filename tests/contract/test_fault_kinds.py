@@ -127,7 +127,9 @@ def test_the_kernel_stands_in_only_for_what_it_does_itself(kind: PacketFault) ->
 
 def test_some_part_of_a_node_applies_each_kind() -> None:
     others = {name for name, kind in KINDS.items() if not issubclass(kind, PacketFault | CallFault)}
-    assert others == {"StalledWatch", "ClockSkew"}, "a wrapper in node/chaos must look up a kind of this sort"
+    assert others == {"StalledWatch", "ClockSkew", "LinkDown"}, (
+        "a wrapper in node/chaos must look up a kind of this sort"
+    )
 
 
 def test_a_fault_does_not_count_the_segments_that_another_has_lost() -> None:

@@ -135,6 +135,24 @@ def mtu(bench: Bench, way: str) -> None:
     assert ([arrival.size for arrival in arrivals], hits) == ([1000] * 10, 10)
 
 
+@contract("link-down")
+def link_down(bench: Bench) -> None:
+    def carriers() -> list[str]:
+        files = "/sys/class/net/eth0/carrier", "/sys/class/net/eth1/carrier"
+        return bench.sink.execute("cat", *files).text.split()
+
+    bench.inject("link-down", containers=["sink"], networks=["app"])
+    assert (carriers(), bench.counted()) == (["0", "1"], 1)
+    lost = bench.send("hosts", 20)
+    assert len(bench.arrivals(bench.send("containers", 20), 20)) == 20, (
+        "a published port takes the other link"
+    )
+    bench.swarm.heal()
+    assert carriers() == ["1", "1"]
+    assert len(bench.arrivals(bench.send("hosts", 20), 20)) == 20
+    assert bench.arrivals(lost, 0) == []
+
+
 @contract("delay", of_packets=True)
 def two_bandwidths_and_two_delays(bench: Bench, way: str) -> None:
     bits = (SIZE + HEADERS[way]) * 8

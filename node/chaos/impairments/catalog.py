@@ -3,11 +3,11 @@
 from inspect import isabstract
 
 from ..kinds import Kind
-from . import agent, calls, link, partition, selective
+from . import agent, calls, carrier, link, partition, selective
 
 KINDS: dict[str, type[Kind]] = {
     name: kind
-    for module in (partition, selective, link, calls, agent)
+    for module in (partition, selective, link, carrier, calls, agent)
     for name, kind in vars(module).items()
     if isinstance(kind, type) and issubclass(kind, Kind) and not isabstract(kind)
 }

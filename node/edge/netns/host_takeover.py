@@ -5,6 +5,7 @@ import contextlib
 import socket
 from collections.abc import Iterator
 
+from ...drivers.links import Cause
 from ...drivers.machine import LAN_INTERFACE
 from ...host_kernel.adoption import ChangeAdopter
 from ...host_kernel.audit import IneffectiveChange, Occasion, audit_devices, audit_firewall
@@ -162,6 +163,7 @@ class HostTakeover:
         network = read_network(self._kernel.routes)
         has_qdisc = LAN_INTERFACE in network.devices and network.devices[LAN_INTERFACE].has_qdisc
         self._tunnels.splits = has_qdisc or self._has_listener
+        self._machine.links.hold_down(Cause.HOST_VETH, self.router.bridges.find_ports_set_down(network))
         try:
             self.adopter.adopt(network)
         except OSError:

@@ -95,6 +95,11 @@ class NetworkNamespaceSandbox(Sandbox):
             wire.close()
         super().remove_interface(name)
 
+    def set_carrier(self, name: str, *, has_carrier: bool) -> None:
+        super().set_carrier(name, has_carrier=has_carrier)
+        if (wire := self._wires.get(name)) is not None:
+            wire.set_carrier(has_carrier=has_carrier)
+
     def frame_receiver_for(self, name: str) -> Callable[[bytes, float], None]:
         """Return the callback with which the switchboard delivers frames to the interface ``name``.
 
@@ -130,6 +135,8 @@ class NetworkNamespaceSandbox(Sandbox):
             self._wires[name] = keeper.wires.start_relaying(
                 VethEnd(end, number, port, self.network, interface, transmit)
             )
+            if not interface.has_carrier:
+                self._wires[name].set_carrier(has_carrier=False)
         self._write_etc_files(etc_files)
         await self._write_sysctls(keeper)
 

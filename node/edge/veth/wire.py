@@ -18,6 +18,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
+from shoal.system.linux.links import set_link_state
+
 from ...datapath.attempts import is_probe
 from ...datapath.drops import DropReason
 from ...keeper.interfaces import ARP
@@ -168,6 +170,12 @@ class VethFrameRelay:
         del self.ends[self.numbers.pop(name)]
         if self.noticed is not None:
             self.noticed()
+
+    def set_carrier(self, name: str, *, has_carrier: bool) -> None:
+        """Set the outer end ``name`` up or down, which gives or takes its container's carrier."""
+        self._send_queued_frames()
+        with suppress(OSError):  # the container has deleted its interface, or the keeper has ended
+            set_link_state(self._sockets[0], name, is_up=has_carrier)
 
     def send_to_container(self, name: str, frame: bytes, now: float) -> None:
         """Send a frame to a container through the veth interface ``name``.
@@ -341,6 +349,10 @@ class VethPortLink:
         received.packets += 1
         received.bytes += len(frame)
         self._wires.send_to_container(self._name, frame, now)
+
+    def set_carrier(self, *, has_carrier: bool) -> None:
+        """Give the container's interface its carrier, or take it away."""
+        self._wires.set_carrier(self._name, has_carrier=has_carrier)
 
     def close(self) -> None:
         """Stop relaying frames between the container's interface and its switchboard port."""

@@ -46,7 +46,7 @@ PLANE_CONTAINERS: Plane
 PLANE_BALANCERS: Plane
 
 class InjectRequest(_message.Message):
-    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
+    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call", "link_down")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     DURATION_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
@@ -65,6 +65,7 @@ class InjectRequest(_message.Message):
     HELD_REPLY_FIELD_NUMBER: _ClassVar[int]
     FORGED_ANSWER_FIELD_NUMBER: _ClassVar[int]
     DELAYED_CALL_FIELD_NUMBER: _ClassVar[int]
+    LINK_DOWN_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     duration_s: float
     scope: Scope
@@ -83,7 +84,8 @@ class InjectRequest(_message.Message):
     held_reply: HeldReply
     forged_answer: ForgedAnswer
     delayed_call: DelayedCall
-    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
+    link_down: LinkDown
+    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ..., link_down: _Optional[_Union[LinkDown, _Mapping]] = ...) -> None: ...
 
 class Scope(_message.Message):
     __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts", "is_on_all_hosts", "is_mutual", "bridges")
@@ -192,6 +194,10 @@ class MtuLimit(_message.Message):
     MTU_FIELD_NUMBER: _ClassVar[int]
     mtu: int
     def __init__(self, mtu: _Optional[int] = ...) -> None: ...
+
+class LinkDown(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
 
 class LostReply(_message.Message):
     __slots__ = ("request", "skip", "times", "outside", "partly")
@@ -320,7 +326,7 @@ class FaultCount(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ..., dropped_peers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Fault(_message.Message):
-    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "age_s", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
+    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "age_s", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call", "link_down")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     REMAINING_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
@@ -342,6 +348,7 @@ class Fault(_message.Message):
     HELD_REPLY_FIELD_NUMBER: _ClassVar[int]
     FORGED_ANSWER_FIELD_NUMBER: _ClassVar[int]
     DELAYED_CALL_FIELD_NUMBER: _ClassVar[int]
+    LINK_DOWN_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     remaining_s: float
     scope: Scope
@@ -363,7 +370,8 @@ class Fault(_message.Message):
     held_reply: HeldReply
     forged_answer: ForgedAnswer
     delayed_call: DelayedCall
-    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., age_s: _Optional[float] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
+    link_down: LinkDown
+    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., age_s: _Optional[float] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ..., link_down: _Optional[_Union[LinkDown, _Mapping]] = ...) -> None: ...
 
 class HealRequest(_message.Message):
     __slots__ = ("fault_ids", "all")

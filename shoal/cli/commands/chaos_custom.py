@@ -9,13 +9,14 @@ import click
 
 from shoal.cli.fault_injection import duration_option, fault_command_decorator
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step
-from shoal.cli.parameter_types import FRACTION, SPAN, TIME
+from shoal.cli.parameter_types import CONTAINER, FRACTION, SPAN, TIME
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_live_cluster
 from shoal.node.chaos.impairments.agent import ClockSkew
+from shoal.node.chaos.impairments.carrier import LinkDown
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
-from shoal.scenario.schema.fault_steps import ClockSkewStep, DelayStep, LossStep, PartitionStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep, DelayStep, LinkDownStep, LossStep, PartitionStep
 from shoal.scenario.schema.host_fault_steps import NameServerSilentStep, PortDeadStep
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
@@ -125,4 +126,33 @@ def ports(reject: bool, **scope: Any) -> FaultStep:
     return PortDeadStep(mode=Mode.REJECT if reject else Mode.DROP, **scope)
 
 
-COMMANDS = (skew, store, names, ports)
+@click.command("link-down")
+@click.option(
+    "--container",
+    "containers",
+    multiple=True,
+    type=CONTAINER,
+    help="Take down the links of this container or service.  [default: all in --network]",
+)
+@click.option(
+    "--network",
+    "networks",
+    multiple=True,
+    help="Take down only the links to this network.  [default: all of --container]",
+)
+@fault_command_decorator(LinkDown, wire=False)
+def link_down(**scope: Any) -> FaultStep:
+    """Take the links of containers down, as if their cables were pulled.
+
+    Unlike in a partition, a container notices at once: its interface shows NO-CARRIER. It keeps its
+    addresses and routes.
+
+    \b
+    shoal chaos link-down --container db                      all its links
+    shoal chaos link-down --container router --network left   one link
+    shoal chaos link-down --network left --for 10s            as if a switch failed
+    """
+    return LinkDownStep(**scope)
+
+
+COMMANDS = (skew, store, names, ports, link_down)

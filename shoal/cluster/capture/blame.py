@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from shoal.cluster.capture.hops import Hop, Role
 from shoal.node.chaos.faults import Direction
+from shoal.node.chaos.impairments.carrier import LinkDown
 from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
@@ -38,7 +39,7 @@ def blame_faults(
     ``nodes`` has the names by underlay address. ``lacks_neighbor`` says that an ARP request got no reply.
     """
     ends = [hop.last() for hop in hops if hop.previous is None]
-    if drops := [end for end in ends if end.verdict in _BY_FAULTS]:
+    if drops := [end for end in ends if _is_by_fault(end, faults, nodes)]:
         causes = [[fault for fault in faults if _can_have_dropped(fault, drop, nodes)] for drop in drops]
         culprits = tuple(fault for fault in faults if [fault] in causes)
         others = (fault for fault in faults if fault not in culprits)
@@ -54,9 +55,15 @@ def blame_faults(
     return Blame(suspects=tuple(faults))
 
 
+def _is_by_fault(end: Hop, faults: Sequence[NodeFault], nodes: Mapping[str, str]) -> bool:
+    return end.verdict in _BY_FAULTS or any(_can_have_dropped(fault, end, nodes) for fault in faults)
+
+
 def _can_have_dropped(candidate: NodeFault, hop: Hop, nodes: Mapping[str, str]) -> bool:
     node, active = candidate
     kind, scope, outer = active.fault.kind, active.fault.scope, hop.point.outer
+    if isinstance(kind, LinkDown):
+        return node == hop.node and hop.verdict == DropReason.PORT_DOWN
     never_drops = isinstance(kind, PacketFault) and Harm.DROPS not in kind.harm
     if node != hop.node or hop.verdict not in _BY_FAULTS or never_drops:
         return False

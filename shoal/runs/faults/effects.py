@@ -12,7 +12,7 @@ from shoal.scenario.results.fault_effects import FaultEffect, Unit
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.descriptions import describe_absence
-from shoal.scenario.schema.fault_steps import ClockSkewStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep, LinkDownStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
 from shoal.scenario.schema.model import fault_duration_of
 from shoal.scenario.schema.site_members import OUTSIDERS
@@ -36,6 +36,7 @@ _EARLY_ENDS = {"heal": "healed early", "step": "a step ended it early"}
 _NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its hosts and names"
 _NO_CALL = "no call or change of the store met it: make it longer, or change something during the fault"
 _NO_MATCHING_CALL = "no call of this kind met it: add traffic, make it longer, or check its request and names"
+_NO_LINK = "no running container had such a link: check its containers, networks and hosts"
 _NO_DISK_CALL = "no program met it: a slow disk delays fsync, a full or failing one refuses writes and fsync"
 
 
@@ -69,6 +70,8 @@ def effect_of_fault(fault: Fault, subject: SystemUnderTest) -> FaultEffect:
         effect = _effect_from_node_counters(fault, fault.step, subject)
         if isinstance(fault.step, CallFaultStep):
             effect = _with_unread_calls(effect, fault)
+        elif isinstance(fault.step, LinkDownStep):
+            effect = replace(effect, unit="link")
         return _with_warnings(effect, fault, fault.step)
     return _effect_without_node_counters(fault, subject)
 
@@ -219,6 +222,8 @@ def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: System
         return f"the last counts of {', '.join(unknown)} are unknown: keep the host up during the fault"
     if isinstance(step, CallFaultStep):
         return _NO_MATCHING_CALL
+    if isinstance(step, LinkDownStep):
+        return _NO_LINK
     return _NO_CALL if is_own else _ADVICE.get(fault.planes[0], _NO_PACKET)
 
 

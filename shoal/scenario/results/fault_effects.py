@@ -16,7 +16,16 @@ LINES_MAX = 40
 """How many faults a summary lists."""
 
 type Unit = Literal[
-    "packet", "call", "DNS message", "clock reading", "disk call", "container", "node", "store member", "file"
+    "packet",
+    "call",
+    "DNS message",
+    "clock reading",
+    "disk call",
+    "container",
+    "node",
+    "store member",
+    "file",
+    "link",
 ]
 
 

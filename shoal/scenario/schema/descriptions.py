@@ -8,7 +8,7 @@ from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction
 from shoal.scenario.schema import model
 from shoal.scenario.schema import swarm_steps as swarm
-from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.fault_steps import LinkDownStep, PartitionStep
 from shoal.scenario.schema.fault_text import describe_scope
 from shoal.scenario.schema.step import FaultStep, Step
 
@@ -98,6 +98,8 @@ def describe_absence(step: Step) -> tuple[tuple[str, ...], str]:
             return (step.target_name,), "replaced, as by `docker compose down` and `up`"
         case model.RestartStep():
             return (step.target_name,), "restarted without files" if step.loses_files else "restarted"
+        case LinkDownStep() if step.containers:
+            return step.containers, "cut off" + (f" from {', '.join(step.networks)}" if step.networks else "")
         case PartitionStep() if not (step.shape or step.flap or step.protocols or step.ports):
             is_one_way = step.one_way or step.direction is not Direction.BOTH
             others = step.to if step.spared is None else ()

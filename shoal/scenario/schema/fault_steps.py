@@ -14,11 +14,14 @@ from typing import Annotated, Literal
 
 import msgspec
 
+from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.agent import ClockSkew
+from shoal.node.chaos.impairments.carrier import LinkDown
 from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
 from shoal.node.chaos.kinds import Flows, Mode, Plane
+from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep as LoseReplyStep
 from shoal.scenario.schema.host_fault_steps import HOST_FAULT_STEPS
@@ -233,6 +236,25 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
 
     def to_impairment(self) -> MtuLimit:
         return MtuLimit(self.mtu)
+
+
+class LinkDownStep(FaultStep, tag="link-down", frozen=True, kw_only=True):
+    """Takes down the links of `containers` to `networks`. If you leave out one of the two keys, it means all.
+    The containers lose their carrier at once, and keep their addresses and routes."""
+
+    only_planes = (Plane.CONTAINERS,)
+
+    def check_selection(self) -> None:
+        """Raise InvalidParameter unless the step selects whole links."""
+        if not (self.containers or self.networks):
+            raise InvalidParameter("say whose links go down: name containers, networks or both")
+        if self.to or self.peers or self.protocols or self.ports or self.direction is not Direction.BOTH:
+            raise InvalidParameter(
+                "a link goes down as a whole: for one direction, peer, protocol or port, use a partition"
+            )
+
+    def to_impairment(self) -> LinkDown:
+        return LinkDown()
 
 
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):

@@ -19,7 +19,7 @@ from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.sizes import FULL_SPEED_MEMBERS_MAX, RELAYS
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
-from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep, LinkDownStep, PartitionStep
 from shoal.scenario.schema.partition_shapes import unreachable_peers_in_ring
 from shoal.scenario.schema.site_members import ETCD, OUTSIDERS
 from shoal.scenario.schema.step import FaultStep
@@ -186,6 +186,8 @@ def _expand_partition_shape(step: PartitionStep, nodes: Sequence[str]) -> Partit
 
 def _check_fault_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
     """Raise InvalidParameter if a fault's scope can match no traffic on its planes."""
+    if isinstance(step, LinkDownStep):
+        step.check_selection()
     direction = Direction.OUTGOING if isinstance(step, PartitionStep) and step.one_way else step.direction
     for plane in planes:
         if plane in WITHOUT_PEERS and (step.peers or (isinstance(step, PartitionStep) and step.groups)):
@@ -243,6 +245,6 @@ def _covers_all_node_pairs(step: FaultStep, planes: Sequence[Plane]) -> bool:
         and not step.containers
         and not step.to
         and step.direction is Direction.BOTH
-        and not isinstance(step, PartitionStep)
+        and not isinstance(step, PartitionStep | LinkDownStep)
         and all(plane in (*kinds.BETWEEN_NODES, Plane.CONTAINERS) for plane in planes)
     )

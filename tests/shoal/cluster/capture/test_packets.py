@@ -83,7 +83,7 @@ def test_a_drop_is_a_comment_on_the_packet_that_was_dropped() -> None:
 def test_a_drop_alone_is_a_packet_too() -> None:
     drop = CapturePoint(interface="web eth0", stage="drop", verdict="port_down")
     (packet,) = FrameToPacketConverter("node-1").convert_frames(caught((1.0, drop)))
-    assert packet.comments == ("dropped: port_down: its port is down or unplugged",)
+    assert packet.comments == ("dropped: port_down: its port is unplugged, or its link is down",)
 
 
 def test_two_copies_of_one_frame_are_two_packets() -> None:
