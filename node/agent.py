@@ -24,6 +24,7 @@ from .chaos.fast_path_policy import FastPathPolicy, TranslatingHost
 from .chaos.kinds import Plane
 from .chaos.lan_link import FaultyLanLink
 from .chaos.link_faults import LinkFaultApplier
+from .chaos.majority_loss import MajorityWatcher
 from .chaos.outside import FaultyTelemetry
 from .chaos.places import ContainerLocator
 from .chaos.store import FaultyStore
@@ -171,6 +172,15 @@ class Agent:
             self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
         )
         self.membership = Membership(self.swarm_cache, self.config, self.calls, self.peers, deps.architecture)
+        MajorityWatcher(
+            self.faults,
+            self.swarm_cache,
+            self.swarm_store,
+            self.membership,
+            self.config.topology,
+            deps.clock,
+            self.tasks,
+        )
         self.key_rotation = OverlayKeyRotator(
             self.swarm_cache, self.membership, clock, deps.key_rng, self.telemetry, self.config.key_rotation_s
         )

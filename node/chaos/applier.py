@@ -5,6 +5,7 @@ from collections.abc import Callable
 from ..interfaces import LinkQueueTimes
 from .faults import Fault, TrafficAttributes
 from .jitter import ConnectionJitter
+from .planes import Plane
 
 LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
@@ -35,11 +36,19 @@ class FaultApplier:
         """Why a fault of calls could not read or hit some calls in its scope."""
         self.dropped_peers: set[str] = set()
         """The members that the node has stopped using because of this fault."""
+        self.cuts_store = False
+        """Whether this partition leaves the node without a majority of the managers, and so without etcd."""
+        self.has_cut_store = False
+        """Whether it has done so at any time."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
         self._shared: dict[LinkKey, tuple[LinkQueueTimes, int]] = {}
         """The places of the states that the fast path uses too."""
         self._flows: dict[tuple[LinkKey, int], ConnectionJitter] = {}
+
+    def applies_to(self, traffic: TrafficAttributes) -> bool:
+        """Return whether the fault applies to this traffic now."""
+        return self.fault.scope.applies_to(traffic) or (self.cuts_store and traffic.plane is Plane.STORE)
 
     def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
         """Record that the fault has taken effect ``times`` more times.

@@ -77,6 +77,15 @@ class TrafficAttributes(msgspec.Struct, frozen=True, gc=False):
 
 
 @dataclass(frozen=True, slots=True)
+class Cut:
+    """A part of a partition: ``hosts`` drop their traffic with ``peers``, or with all if there are none."""
+
+    hosts: tuple[str, ...]
+    peers: tuple[str, ...] = ()
+    direction: Direction = Direction.BOTH
+
+
+@dataclass(frozen=True, slots=True)
 class Scope:
     """A filter that selects the traffic to which a fault applies.
 
@@ -110,6 +119,11 @@ class Scope:
     """Whether each of the peers gets this fault too, towards this node."""
     bridges: tuple[str, ...] = ()
     """In a large swarm: a few nodes that reach both this node and its peers."""
+    cuts: tuple[Cut, ...] = ()
+    """The whole partition, if it takes the store from hosts without a majority (majority.py).
+
+    Every host gets such a fault. One that drops no packet is a witness, and has no ``planes``.
+    """
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:
@@ -118,7 +132,7 @@ class Scope:
             raise InvalidParameter(f"a fault names at most {NETWORKS_MAX} networks, not {len(self.networks)}")
         if "" in (*self.peers, *self.hosts):
             raise InvalidParameter("a fault names a host without a name")
-        if not self.planes:
+        if not (self.planes or self.cuts):
             raise InvalidParameter(f"a fault needs a plane: {', '.join(Plane)}")
         if self.selects_packets or self.hosts:
             self._check_packet_filters()
@@ -150,6 +164,11 @@ class Scope:
             raise InvalidParameter(
                 f"{self.protocols[0]} has no ports: choose tcp or udp, or leave the ports out"
             )
+
+    @property
+    def is_witness(self) -> bool:
+        """Whether the host only knows of a partition, whose packets other hosts drop."""
+        return not self.planes
 
     @property
     def selects_packets(self) -> bool:

@@ -27,6 +27,7 @@ from .table import FaultTable
 CHANGES = ("commit", "grant", "revoke")
 """The mutating operations: if the response is lost, the outcome is unknown."""
 CUT_OFF = "a fault cuts this host off from the store"
+NO_MAJORITY = "a partition cuts this host off from the majority of the managers"
 
 
 class FaultyStore(StoreWrapper):
@@ -74,7 +75,8 @@ class FaultyStore(StoreWrapper):
             return
         treatment = self._table.apply_to_traffic(TrafficAttributes(Plane.STORE, direction), self._clock.now())
         if treatment.mode is not None:
-            raise refusal(CUT_OFF)
+            partitions = self._table.partitions_of_hosts(self._clock.now())
+            raise refusal(NO_MAJORITY if any(active.cuts_store for active in partitions) else CUT_OFF)
         if treatment.delay_s > 0:
             await self._clock.sleep(treatment.delay_s)
 

@@ -41,6 +41,8 @@ class ActiveFault:
     hits: int
     unread: str = ""
     """As in FaultCount."""
+    cuts_store: bool = False
+    """Whether this partition leaves the node without a majority of the managers now."""
 
     @property
     def age_s(self) -> float:
@@ -67,6 +69,8 @@ class FaultCount:
     """Why a fault of calls could not read or hit some calls in its scope."""
     dropped_peers: tuple[str, ...] = ()
     """The members that the node has stopped using because of this fault."""
+    has_cut_store: bool = False
+    """Whether this partition has left the node without a majority of the managers at some time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,9 +86,9 @@ class ClockRateAndOffset:
 
 def _fault_hit_counts(active: FaultApplier, *, is_over: bool) -> FaultCount:
     own = active.own_hits, active.own_matched
-    dropped = tuple(sorted(active.dropped_peers))
+    lost = tuple(sorted(active.dropped_peers)), active.has_cut_store
     return FaultCount(
-        active.fault.id, active.hits, active.matched, is_over, active.number, *own, active.unread, dropped
+        active.fault.id, active.hits, active.matched, is_over, active.number, *own, active.unread, *lost
     )
 
 
@@ -175,13 +179,35 @@ class FaultTable:
             self._notify_listeners()
         return healed
 
-    def list_active_faults(self, now: float) -> tuple[ActiveFault, ...]:
-        """Return the faults in force, in the order in which they were injected."""
+    def list_active_faults(self, now: float, *, with_witnessed: bool = False) -> tuple[ActiveFault, ...]:
+        """Return the faults in force, in the order in which they were injected.
+
+        Without ``with_witnessed``, a partition of other hosts is left out unless it costs this one the store.
+        """
         self._remove_expired_faults(now)
         return tuple(
-            ActiveFault(active.fault, active.fault.end - now, active.hits, active.unread)
+            ActiveFault(active.fault, active.fault.end - now, active.hits, active.unread, active.cuts_store)
             for active in self._active.values()
+            if with_witnessed or active.cuts_store or not active.fault.scope.is_witness
         )
+
+    def partitions_of_hosts(self, now: float) -> list[FaultApplier]:
+        """Return the partitions that can cost a host its majority, without those in a pause of flapping."""
+        self._remove_expired_faults(now)
+        return [
+            active
+            for active in self._active.values()
+            if active.fault.scope.cuts and active.fault.kind.stops_all_traffic(active.fault.start, now)
+        ]
+
+    def set_store_cut(self, is_cut: bool, now: float) -> None:
+        """Let the partitions of hosts block the store too, or no longer (majority_loss.py)."""
+        cutting = self.partitions_of_hosts(now) if is_cut else []
+        changed = [active for active in self._active.values() if active.cuts_store != (active in cutting)]
+        for active in changed:
+            active.cuts_store, active.has_cut_store = active in cutting, True
+        if changed:
+            self._notify_listeners()
 
     def list_ended_faults(self, after: float, now: float) -> tuple[ActiveFault, ...]:
         """Return the last faults that have ended after a time. Their remaining time is 0 or negative."""
@@ -234,7 +260,7 @@ class FaultTable:
         applying = [
             (active, traffic)
             for active in self._active.values()
-            if active.fault.scope.applies_to(traffic) and traffic.plane in active.fault.kind.planes
+            if active.applies_to(traffic) and traffic.plane in active.fault.kind.planes
         ]
         treatment = apply_faults_to_packet(applying, now, self._rng, can_wait=can_wait)
         if treatment.mode is None:
@@ -283,7 +309,8 @@ class FaultTable:
         cuts = []
         for active in self._active.values():
             cut_at = active.fault.kind.next_blocking_time(active.fault.start, now)
-            if cut_at < math.inf and plane in active.fault.scope.planes:
+            is_on_plane = plane in active.fault.scope.planes or (plane is Plane.STORE and active.cuts_store)
+            if cut_at < math.inf and is_on_plane:
                 cuts.append((cut_at, active))
         return min(cuts, key=lambda cut: cut[0], default=(math.inf, None))
 
@@ -327,7 +354,8 @@ class FaultTable:
         for identity in ids:
             ended = self._active.pop(identity)
             self._ended.append(_fault_hit_counts(ended, is_over=True))
-            self._last_ended.append(replace(ended.fault, end=min(ended.fault.end, now)))
+            if not ended.fault.scope.is_witness:
+                self._last_ended.append(replace(ended.fault, end=min(ended.fault.end, now)))
         self._next_end = min((active.fault.end for active in self._active.values()), default=math.inf)
         self.ways = {
             way for active in self._active.values() for way in _planes_and_directions(active.fault.scope)

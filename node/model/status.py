@@ -91,6 +91,8 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Since the node's start."""
     recent_delays: DelayTotals = DelayTotals()
     """In the last minute."""
+    faults: int = 0
+    """The number of its faults, with the partitions of other hosts, and without hidden ones."""
 
 
 class ForwardingRow(msgspec.Struct, frozen=True, kw_only=True):

@@ -83,6 +83,10 @@ class Membership:
         self.lease = 0
         """The lease under which this node is a member; 0 if it has none."""
         self._lease_s = 0.0
+        self.lacks_majority = False
+        """Whether a partition keeps this node from a majority of the managers (chaos/majority_loss.py)."""
+        self.unaware_managers: set[str] = set()
+        """The hosts that were promoted while a partition cut them off. They have no vote yet."""
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
@@ -105,12 +109,13 @@ class Membership:
         """Raise Failed if the swarm's managers have lost their quorum.
 
         The quorum is lost unless a majority of the managers is alive. It also counts as lost once the store
-        has been unreachable for LEADERLESS_S seconds. Shoal itself needs no such majority, but imitates the
-        Raft consensus of a real swarm.
+        has been unreachable for LEADERLESS_S seconds, or a partition keeps this node from that majority.
+        Shoal itself needs no such majority, but imitates the Raft consensus of a real swarm.
         """
         managers = self._manager_records()
         alive = sum(manager.id == self.record.id or self._is_node_alive(manager) for manager in managers)
-        if (managers and 2 * alive <= len(managers)) or self._cache.seconds_since_disconnect > LEADERLESS_S:
+        is_minority = self.lacks_majority or (bool(managers) and 2 * alive <= len(managers))
+        if is_minority or self._cache.seconds_since_disconnect > LEADERLESS_S:
             raise Failed(NO_LEADER)
 
     async def confirm_quorum_by_probing(self) -> None:
@@ -137,9 +142,8 @@ class Membership:
 
     def _manager_records(self) -> list[NodeRecord]:
         view = self._cache.view
-        return [
-            node for node in (*view.nodes.values(), *view.former_nodes.values()) if node.role == "manager"
-        ]
+        voters = (node for node in view.nodes.values() if node.name not in self.unaware_managers)
+        return [node for node in (*voters, *view.former_nodes.values()) if node.role == "manager"]
 
     @property
     def has_joined(self) -> bool:

@@ -33,6 +33,7 @@ from shoal.docker.api.client import EngineClient
 from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain
+from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
 from shoal.node.edge.grpc.client import NodeClient
@@ -46,6 +47,7 @@ from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultSte
 from shoal.scenario.schema.values import Seconds
 from shoal.system.advice.suggestions import suggested_command
 
+NAMED_HOSTS_MAX = 8
 _TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": BYTES}
 
 
@@ -129,7 +131,8 @@ def fault_scope_options[Command: Callable[..., Any]](
         )
     if wire:
         planes = click.Choice([plane.value for plane in kind.planes if plane is not Plane.BALANCERS])
-        usual = f"Affect only this kind of traffic.  [default: {', '.join(default_planes(kind))}]"
+        minority = ", and the store of a minority" if kind is Partition else ""
+        usual = f"Affect only this kind of traffic.  [default: {', '.join(default_planes(kind))}{minority}]"
         protocols = click.Choice([protocol.value for protocol in IpProtocol])
         options += [
             many("--network", "networks", help="Affect only these networks, given by name or VNI."),
@@ -194,12 +197,12 @@ def pop_scope_options(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def inject_and_print_fault(
-    name: str, step: FaultStep, *, as_json: bool, after: tuple[str, str] | None = None, note: str = ""
+    name: str, step: FaultStep, *, as_json: bool, after: tuple[str, str] | None = None
 ) -> None:
     """Inject a fault into the cluster ``name``, and print its description and any warnings.
 
-    ``after`` is a shoal or docker command to suggest next, with its purpose. ``note`` is an extra message to
-    print. Raises ClusterError, in which case no node keeps the fault.
+    ``after`` is a shoal or docker command to suggest next, with its purpose. Raises ClusterError, in which
+    case no node keeps the fault.
     """
     cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
@@ -208,20 +211,23 @@ def inject_and_print_fault(
     node_injections = _plan_injections(cluster, entries, step)
     outsiders = describe_outsiders(node_groups_of(step), cluster.topology)
     # Clock skew still affects the host, even though its real programs keep the right time.
-    identity, unreached = _inject_on_all_nodes(
+    identity, unreached, outvoted = _inject_on_all_nodes(
         entries, node_injections, may_miss=isinstance(step, ClockSkewStep)
     )
     warnings = [*unreached, *spared, *warnings_about_fault(entries, step, node_injections)]
     description = describe_step(as_written)
     if as_json:
-        nodes = [node for node, _ in node_injections]
-        print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
+        nodes = [node for node, injection in node_injections if not injection.scope.is_witness]
+        shown = {"id": identity, "nodes": nodes, "what": description, "warnings": warnings}
+        print_json(shown | {"without_majority": outvoted})
         return
     description = f"only for the hosts' own leases and timers, {description}" if unreached else description
     click.echo(f"{description[0].upper()}{description[1:]} (fault {identity}).", err=True)
     if outsiders:
         click.echo(f"{outsiders[0].upper()}{outsiders[1:]}.", err=True)
-    for message in filter(None, (note, *warnings)):
+    if outvoted or (node_injections[0][1].scope.cuts and cluster.etcd_endpoints):
+        click.echo(_describe_loss_of_majority(outvoted, len(entries)), err=True)
+    for message in warnings:
         click.echo(message, err=True)
     planes = {plane for _, injection in node_injections for plane in injection.scope.planes}
     if planes & {Plane.DATA, Plane.CONTAINERS} and not isinstance(step, LinkDownStep):
@@ -231,6 +237,17 @@ def inject_and_print_fault(
             warn_of_slow_path(cluster, is_plain_loss=True)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     print_next_step(command if command.startswith("docker ") else suggested_command(command, name), why)
+
+
+def _describe_loss_of_majority(outvoted: Sequence[str], hosts: int) -> str:
+    if not outvoted:
+        return "No host is cut off from a majority of the managers, so none goes down."
+    if len(outvoted) == hosts:
+        return "No side has a majority of the managers, so the swarm refuses all changes. Containers run on."
+    if len(outvoted) == 1:
+        return f"{outvoted[0]} reaches no majority of the managers: it goes down, and its tasks move."
+    names = ", ".join(outvoted) if len(outvoted) <= NAMED_HOSTS_MAX else f"{len(outvoted)} hosts"
+    return f"{names} reach no majority of the managers: they go down, and their tasks move."
 
 
 def aim_at_site_members(cluster: Cluster, step: FaultStep) -> FaultStep:
@@ -279,7 +296,7 @@ def _plan_injections(
     _reject_store_fault_without_store(cluster, node_injections)
     # A node that is down needs no fault: the other side has it.
     node_injections = [injection for injection in node_injections if injection[0] in able]
-    if not node_injections:
+    if all(injection.scope.is_witness for _, injection in node_injections):
         raise ClusterError("none of these hosts is running")
     targets = [cluster.node_by_name(node) for node, _ in node_injections]
     _check_target_networks([*targets, entries[0]], step.networks, node_injections[0][1].scope.planes)
@@ -360,8 +377,8 @@ def _check_network_on_host(entry: NodeEntry, network: str, planes: Sequence[Plan
 
 def _inject_on_all_nodes(
     entries: list[NodeEntry], node_injections: list[tuple[str, FaultInjectionRequest]], *, may_miss: bool
-) -> tuple[str, list[str]]:
-    """Inject one fault into several nodes, and return the fault's id and the nodes' warnings.
+) -> tuple[str, list[str], list[str]]:
+    """Inject one fault into several nodes. Return its id, their warnings, and those without a majority now.
 
     A node sends a warning if the fault cannot affect some of its programs. Unless ``may_miss`` is true, any
     warning raises ClusterError. The injection is rolled back on all nodes before a ClusterError is raised.
@@ -369,21 +386,24 @@ def _inject_on_all_nodes(
     """
     by_name = {entry.config.name: entry for entry in entries}
     (first, injection), *others = node_injections
-    identity, warning = call_node(by_name[first], lambda client: client.inject_fault(injection))
+    injected = call_node(by_name[first], lambda client: client.inject_fault(injection))
+    identity, outvoted = injected.id, {first} if injected.cuts_store else set()
     calls = [
         (by_name[node], functools.partial(NodeClient.inject_fault, injection=replace(other, id=identity)))
         for node, other in others
     ]
-    warnings, errors = {first: warning}, []
+    warnings, errors = {first: injected.warning}, []
     for (node, _), outcome in zip(others, try_node_calls(calls), strict=True):
         if isinstance(outcome, ClusterError):
             errors.append(outcome)
         else:
             warnings[node] = outcome.warning
+            if outcome.cuts_store:
+                outvoted.add(node)
     unreached = [f"{node}: {warning}" for node, warning in warnings.items() if warning]
     if unreached and not may_miss:
         errors.append(ClusterError(f"this fault cannot act on {unreached[0]}"))
     if errors:
         call_nodes([by_name[node] for node in warnings], lambda client: client.roll_back_fault(identity))
         raise errors[0]
-    return identity, unreached
+    return identity, unreached, [node for node in by_name if node in outvoted]

@@ -171,7 +171,7 @@ class StepExecutor:
             if warning := await self._testbed.inject_fault(node, injection):
                 fault.warnings.append(warning)
                 warnings.append(f"{node}: {warning}")
-            await self.counter.record_injection(fault, node)
+            await self.counter.record_injection(fault, node, injection.scope)
         return "\n".join(warnings)
 
     async def _inject_disk_fault(self, step: model.DiskStep) -> Callable[[], int]:

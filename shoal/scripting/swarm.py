@@ -143,14 +143,16 @@ class Swarm(ComposeAndTrafficMixin):
 
     # -- failures ---------------------------------------------------------------------------------
 
-    def partition(self, *groups: Sequence[str], seconds: float) -> None:
+    def partition(self, *groups: Sequence[str], seconds: float, planes: Sequence[str] = ()) -> None:
         """Cut groups of hosts off from each other for ``seconds``.
 
         A group is a list of hosts and sites, or one name. A single group is cut off from all other hosts.
+        A host that no longer reaches a majority of the managers goes down, and its tasks move. With
+        ``planes``, such as ``["data"]``, only that traffic is cut.
         """
         sides = [[group] if isinstance(group, str) else group for group in groups]
         rest = all_others(sides[0], self.hosts, self._session.testbed.topology) if len(sides) == 1 else ()
-        self.do("partition", groups=[*sides, rest] if rest else sides, seconds=seconds)
+        self.do("partition", groups=[*sides, rest] if rest else sides, planes=planes, seconds=seconds)
 
     def do(self, action: str, *, seconds: float | None = None, **options: Any) -> str:
         """Run any step of the scenario language: a fault, or a user's action.

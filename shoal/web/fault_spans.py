@@ -53,7 +53,7 @@ class FaultRecorder:
 
 def _fault_json(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
     kind, scope = seen.fault.kind, seen.fault.scope
-    cuts = kind.is_steady_cut
+    cuts = kind.is_steady_cut and not scope.is_witness
     return {
         "id": seen.fault.id,
         "node": node,

@@ -42,7 +42,7 @@ class FaultTableProtocol(Protocol):
     def end_faults(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
         """End faults early."""
 
-    def list_active_faults(self, now: float) -> tuple[ActiveFault, ...]:
+    def list_active_faults(self, now: float, *, with_witnessed: bool = False) -> tuple[ActiveFault, ...]:
         """Return the faults in force."""
 
     def fault_counts(self, now: float) -> tuple[FaultCount, ...]:
@@ -70,7 +70,9 @@ class ChaosService:
         async with convert_errors_to_grpc_status(context):
             fault = self._table.inject_fault(injection(request), self._clock.now())
             response.fault_id = fault.id
-            if fault.is_hidden:
+            listed = self._table.list_active_faults(self._clock.now())
+            response.cuts_store = any(seen.cuts_store for seen in listed if seen.fault.id == fault.id)
+            if fault.is_hidden or fault.scope.is_witness:
                 if not await self._wait_until_fault_applies(fault):
                     response.warning = BYPASSED
                 return response
@@ -110,7 +112,7 @@ class ChaosService:
     async def List(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         counts = self._table.fault_counts(self._clock.now())  # it also updates the hits of _visible_faults()
         return chaos_pb2.ListResponse(
-            faults=[active_fault_to_protobuf(seen) for seen in self._visible_faults()],
+            faults=[active_fault_to_protobuf(seen) for seen in self._visible_faults(request.with_witnessed)],
             counts=[
                 fault_count_to_protobuf(count)
                 for count in counts
@@ -120,12 +122,15 @@ class ChaosService:
 
     async def Heal(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         now = self._clock.now()
-        every = [seen.fault.id for seen in self._visible_faults()]
+        visible = [seen.fault for seen in self._visible_faults(with_witnessed=True)]
+        every = [fault.id for fault in visible]
+        witnessed = {fault.id for fault in visible if fault.scope.is_witness}
         healed = self._table.end_faults(every if request.all else request.fault_ids, now)
         for fault_id in healed:
             if fault_id in self._ends:
                 self._ends.pop(fault_id).cancel()
-            self._telemetry.emit("fault.healed", fault=fault_id)
+            if fault_id not in witnessed:
+                self._telemetry.emit("fault.healed", fault=fault_id)
         # Also if nothing was healed: the kernel may still apply a loss that has expired or was healed before.
         is_applied = await self._wait_for_fast_path(IN_FORCE_S)
         return chaos_pb2.HealResponse(fault_ids=healed, is_pending=not is_applied)
@@ -153,10 +158,9 @@ class ChaosService:
             self._change_links(topology)
         return chaos_pb2.ChangeLinksResponse()
 
-    def _visible_faults(self) -> list[ActiveFault]:
-        return [
-            seen for seen in self._table.list_active_faults(self._clock.now()) if not seen.fault.is_hidden
-        ]
+    def _visible_faults(self, with_witnessed: bool) -> list[ActiveFault]:
+        active = self._table.list_active_faults(self._clock.now(), with_witnessed=with_witnessed)
+        return [seen for seen in active if not seen.fault.is_hidden]
 
     def _on_fault_ended(self, fault_id: str) -> None:
         self._ends.pop(fault_id, None)

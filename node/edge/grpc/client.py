@@ -55,6 +55,8 @@ class InjectionResult(NamedTuple):
 
     id: str
     warning: str
+    cuts_store: bool = False
+    """Whether this partition leaves the node without a majority of the managers."""
 
 
 class NodeClient:
@@ -124,11 +126,12 @@ class NodeClient:
         """Inject a fault. Raises InvalidParameter, Conflict, Unavailable."""
         request = fault_injection_to_protobuf(injection)
         response = await self._call_rpc(self._chaos.Inject, request)
-        return InjectionResult(response.fault_id, response.warning)
+        return InjectionResult(response.fault_id, response.warning, response.cuts_store)
 
-    async def list_active_faults(self) -> tuple[ActiveFault, ...]:
-        """Return the active faults, oldest first."""
-        response = await self._call_rpc(self._chaos.List, chaos_pb2.ListRequest())
+    async def list_active_faults(self, *, with_witnessed: bool = False) -> tuple[ActiveFault, ...]:
+        """Return the active faults, oldest first; on request also the partitions of other hosts."""
+        request = chaos_pb2.ListRequest(with_witnessed=with_witnessed)
+        response = await self._call_rpc(self._chaos.List, request)
         return tuple(parse_active_fault(fault) for fault in response.faults)
 
     async def fault_counts(self) -> tuple[FaultCount, ...]:

@@ -81,10 +81,14 @@ class InspectionService:
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         if not request.skips_probes:
             self._status.note_look_at_probes()
+        now = self._clock.now()
+        active = self._faults.list_active_faults(now, with_witnessed=True)
+        faults = sum(not seen.fault.is_hidden for seen in active)
         status = msgspec.structs.replace(
             self._status.read(),
             memory_bytes=resident_bytes(),
-            now=self._clock.now(),
+            now=now,
+            faults=faults,
             broker_problem=self._broker_problem(),
         )
         if self._fast_path is not None:

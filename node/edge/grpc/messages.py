@@ -14,7 +14,7 @@ import msgspec
 from shoal.system.decoding import prepared
 
 from ...chaos.changes import FaultChange
-from ...chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
+from ...chaos.faults import Cut, Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
 from ...chaos.impairments.catalog import KINDS
 from ...chaos.impairments.selective import Loss
 from ...chaos.kinds import Kind, Plane, default_planes
@@ -153,6 +153,7 @@ def active_fault_to_protobuf(seen: ActiveFault) -> Any:
         scope=_fault_scope_to_protobuf(seen.fault.scope),
         hits=seen.hits,
         unread=seen.unread,
+        cuts_store=seen.cuts_store,
         **_fault_kind_to_protobuf_field(seen.fault.kind),
     )
 
@@ -165,7 +166,7 @@ def parse_active_fault(message: Any) -> ActiveFault:
     kind = _parse_fault_kind(message)
     scope = _parse_fault_scope(message.scope, kind)
     fault = Fault(message.fault_id, kind, scope, -message.age_s, message.remaining_s)
-    return ActiveFault(fault, message.remaining_s, message.hits, message.unread)
+    return ActiveFault(fault, message.remaining_s, message.hits, message.unread, message.cuts_store)
 
 
 def fault_count_to_protobuf(count: FaultCount) -> Any:
@@ -180,6 +181,7 @@ def fault_count_to_protobuf(count: FaultCount) -> Any:
         own_matched=count.own_matched,
         unread=count.unread,
         dropped_peers=count.dropped_peers,
+        has_cut_store=count.has_cut_store,
     )
 
 
@@ -195,6 +197,7 @@ def parse_fault_count(message: Any) -> FaultCount:
         *own,
         message.unread,
         tuple(message.dropped_peers),
+        message.has_cut_store,
     )
 
 
@@ -212,21 +215,30 @@ def _fault_scope_to_protobuf(scope: Scope) -> Any:
         is_on_all_hosts=scope.is_on_all_hosts,
         is_mutual=scope.is_mutual,
         bridges=scope.bridges,
+        cuts=[
+            chaos_pb2.Cut(hosts=cut.hosts, peers=cut.peers, direction=_enum_number(cut.direction))
+            for cut in scope.cuts
+        ],
     )
+
+
+def _parse_direction(number: int) -> Direction:
+    return _enum_member(Direction, number) if number else Direction.BOTH
 
 
 def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
     planes = tuple(_enum_member(Plane, number) for number in dict.fromkeys(message.planes))
-    direction = _enum_member(Direction, message.direction) if message.direction else Direction.BOTH
     unknown = next((name for name in message.protocols if name not in list(IpProtocol)), None)
     if unknown is not None:
         raise InvalidParameter(f"a fault has a protocol {unknown} that this host does not know")
     protocols = tuple(map(IpProtocol, message.protocols))
     packets = tuple(message.containers), tuple(message.to), protocols, tuple(message.ports)
-    planes = planes or default_planes(kind, selects_packets=any(packets))
+    cuts = tuple(Cut((*cut.hosts,), (*cut.peers,), _parse_direction(cut.direction)) for cut in message.cuts)
+    if not (planes or cuts):
+        planes = default_planes(kind, selects_packets=any(packets))
     return Scope(
         tuple(message.peers),
-        direction,
+        _parse_direction(message.direction),
         planes,
         tuple(message.networks),
         *packets,
@@ -234,6 +246,7 @@ def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
         message.is_on_all_hosts,
         message.is_mutual,
         tuple(message.bridges),
+        cuts,
     )
 
 

@@ -88,7 +88,7 @@ class InjectRequest(_message.Message):
     def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ..., link_down: _Optional[_Union[LinkDown, _Mapping]] = ...) -> None: ...
 
 class Scope(_message.Message):
-    __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts", "is_on_all_hosts", "is_mutual", "bridges")
+    __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts", "is_on_all_hosts", "is_mutual", "bridges", "cuts")
     PEERS_FIELD_NUMBER: _ClassVar[int]
     DIRECTION_FIELD_NUMBER: _ClassVar[int]
     PLANES_FIELD_NUMBER: _ClassVar[int]
@@ -101,6 +101,7 @@ class Scope(_message.Message):
     IS_ON_ALL_HOSTS_FIELD_NUMBER: _ClassVar[int]
     IS_MUTUAL_FIELD_NUMBER: _ClassVar[int]
     BRIDGES_FIELD_NUMBER: _ClassVar[int]
+    CUTS_FIELD_NUMBER: _ClassVar[int]
     peers: _containers.RepeatedScalarFieldContainer[str]
     direction: Direction
     planes: _containers.RepeatedScalarFieldContainer[Plane]
@@ -113,7 +114,18 @@ class Scope(_message.Message):
     is_on_all_hosts: bool
     is_mutual: bool
     bridges: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, peers: _Optional[_Iterable[str]] = ..., direction: _Optional[_Union[Direction, str]] = ..., planes: _Optional[_Iterable[_Union[Plane, str]]] = ..., networks: _Optional[_Iterable[str]] = ..., containers: _Optional[_Iterable[str]] = ..., to: _Optional[_Iterable[str]] = ..., protocols: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., hosts: _Optional[_Iterable[str]] = ..., is_on_all_hosts: _Optional[bool] = ..., is_mutual: _Optional[bool] = ..., bridges: _Optional[_Iterable[str]] = ...) -> None: ...
+    cuts: _containers.RepeatedCompositeFieldContainer[Cut]
+    def __init__(self, peers: _Optional[_Iterable[str]] = ..., direction: _Optional[_Union[Direction, str]] = ..., planes: _Optional[_Iterable[_Union[Plane, str]]] = ..., networks: _Optional[_Iterable[str]] = ..., containers: _Optional[_Iterable[str]] = ..., to: _Optional[_Iterable[str]] = ..., protocols: _Optional[_Iterable[str]] = ..., ports: _Optional[_Iterable[int]] = ..., hosts: _Optional[_Iterable[str]] = ..., is_on_all_hosts: _Optional[bool] = ..., is_mutual: _Optional[bool] = ..., bridges: _Optional[_Iterable[str]] = ..., cuts: _Optional[_Iterable[_Union[Cut, _Mapping]]] = ...) -> None: ...
+
+class Cut(_message.Message):
+    __slots__ = ("hosts", "peers", "direction")
+    HOSTS_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    DIRECTION_FIELD_NUMBER: _ClassVar[int]
+    hosts: _containers.RepeatedScalarFieldContainer[str]
+    peers: _containers.RepeatedScalarFieldContainer[str]
+    direction: Direction
+    def __init__(self, hosts: _Optional[_Iterable[str]] = ..., peers: _Optional[_Iterable[str]] = ..., direction: _Optional[_Union[Direction, str]] = ...) -> None: ...
 
 class Partition(_message.Message):
     __slots__ = ("mode", "flows", "period_s")
@@ -282,18 +294,22 @@ class ClockSkew(_message.Message):
     def __init__(self, rate: _Optional[float] = ..., offset_s: _Optional[float] = ...) -> None: ...
 
 class InjectResponse(_message.Message):
-    __slots__ = ("fault_id", "warning")
+    __slots__ = ("fault_id", "warning", "cuts_store")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    CUTS_STORE_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     warning: str
-    def __init__(self, fault_id: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    cuts_store: bool
+    def __init__(self, fault_id: _Optional[str] = ..., warning: _Optional[str] = ..., cuts_store: _Optional[bool] = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ("with_counts",)
+    __slots__ = ("with_counts", "with_witnessed")
     WITH_COUNTS_FIELD_NUMBER: _ClassVar[int]
+    WITH_WITNESSED_FIELD_NUMBER: _ClassVar[int]
     with_counts: bool
-    def __init__(self, with_counts: _Optional[bool] = ...) -> None: ...
+    with_witnessed: bool
+    def __init__(self, with_counts: _Optional[bool] = ..., with_witnessed: _Optional[bool] = ...) -> None: ...
 
 class ListResponse(_message.Message):
     __slots__ = ("faults", "counts")
@@ -304,7 +320,7 @@ class ListResponse(_message.Message):
     def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ..., counts: _Optional[_Iterable[_Union[FaultCount, _Mapping]]] = ...) -> None: ...
 
 class FaultCount(_message.Message):
-    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched", "unread", "dropped_peers")
+    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched", "unread", "dropped_peers", "has_cut_store")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     MATCHED_FIELD_NUMBER: _ClassVar[int]
@@ -314,6 +330,7 @@ class FaultCount(_message.Message):
     OWN_MATCHED_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
     DROPPED_PEERS_FIELD_NUMBER: _ClassVar[int]
+    HAS_CUT_STORE_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     hits: int
     matched: int
@@ -323,16 +340,18 @@ class FaultCount(_message.Message):
     own_matched: int
     unread: str
     dropped_peers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ..., dropped_peers: _Optional[_Iterable[str]] = ...) -> None: ...
+    has_cut_store: bool
+    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ..., dropped_peers: _Optional[_Iterable[str]] = ..., has_cut_store: _Optional[bool] = ...) -> None: ...
 
 class Fault(_message.Message):
-    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "age_s", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call", "link_down")
+    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "age_s", "cuts_store", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call", "link_down")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     REMAINING_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
     AGE_S_FIELD_NUMBER: _ClassVar[int]
+    CUTS_STORE_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     LOSS_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -355,6 +374,7 @@ class Fault(_message.Message):
     hits: int
     unread: str
     age_s: float
+    cuts_store: bool
     partition: Partition
     loss: Loss
     delay: Delay
@@ -371,7 +391,7 @@ class Fault(_message.Message):
     forged_answer: ForgedAnswer
     delayed_call: DelayedCall
     link_down: LinkDown
-    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., age_s: _Optional[float] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ..., link_down: _Optional[_Union[LinkDown, _Mapping]] = ...) -> None: ...
+    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., age_s: _Optional[float] = ..., cuts_store: _Optional[bool] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ..., link_down: _Optional[_Union[LinkDown, _Mapping]] = ...) -> None: ...
 
 class HealRequest(_message.Message):
     __slots__ = ("fault_ids", "all")

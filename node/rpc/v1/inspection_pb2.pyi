@@ -34,7 +34,7 @@ class StatusRequest(_message.Message):
     def __init__(self, skips_probes: _Optional[bool] = ...) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes", "fast_path", "fast_path_reason", "broker_problem", "site", "links", "delays", "recent_delays")
+    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes", "fast_path", "fast_path_reason", "broker_problem", "site", "links", "delays", "recent_delays", "faults")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
@@ -59,6 +59,7 @@ class StatusResponse(_message.Message):
     LINKS_FIELD_NUMBER: _ClassVar[int]
     DELAYS_FIELD_NUMBER: _ClassVar[int]
     RECENT_DELAYS_FIELD_NUMBER: _ClassVar[int]
+    FAULTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     id: str
     role: str
@@ -83,7 +84,8 @@ class StatusResponse(_message.Message):
     links: _containers.RepeatedCompositeFieldContainer[LinkTraffic]
     delays: DelayTotals
     recent_delays: DelayTotals
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ..., ineffective_changes: _Optional[_Iterable[str]] = ..., fast_path: _Optional[str] = ..., fast_path_reason: _Optional[str] = ..., broker_problem: _Optional[str] = ..., site: _Optional[str] = ..., links: _Optional[_Iterable[_Union[LinkTraffic, _Mapping]]] = ..., delays: _Optional[_Union[DelayTotals, _Mapping]] = ..., recent_delays: _Optional[_Union[DelayTotals, _Mapping]] = ...) -> None: ...
+    faults: int
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ..., ineffective_changes: _Optional[_Iterable[str]] = ..., fast_path: _Optional[str] = ..., fast_path_reason: _Optional[str] = ..., broker_problem: _Optional[str] = ..., site: _Optional[str] = ..., links: _Optional[_Iterable[_Union[LinkTraffic, _Mapping]]] = ..., delays: _Optional[_Union[DelayTotals, _Mapping]] = ..., recent_delays: _Optional[_Union[DelayTotals, _Mapping]] = ..., faults: _Optional[int] = ...) -> None: ...
 
 class LinkTraffic(_message.Message):
     __slots__ = ("source", "destination", "packets", "bytes", "drops")

@@ -11,7 +11,6 @@ import click
 
 from shoal.cli.commands import chaos_custom
 from shoal.cli.fault_injection import (
-    aim_at_site_members,
     fault_scope_options,
     generate_fault_command,
     inject_and_print_fault,
@@ -22,18 +21,17 @@ from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.parameter_types import NODE_OR_SITE, TIME
 from shoal.cluster.lifecycle import send_supervisor_command
-from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.cluster.record import Cluster, ClusterError, require_running_cluster
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Flows, Mode, Plane
+from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
-from shoal.scenario.schema.fault_text import describe_active_fault
+from shoal.scenario.schema.fault_text import NO_MAJORITY, describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS
-from shoal.scenario.schema.site_members import ETCD, all_others
+from shoal.scenario.schema.site_members import all_others
 from shoal.scenario.schema.values import Seconds
 from shoal.system.advice.suggestions import suggested_command
-
-STILL_READY = "The store is still reached, so the swarm shows Ready: --unplug cuts that, too."
 
 
 @click.group(cls=CommandGroup)
@@ -74,19 +72,22 @@ def command() -> None:
 @click.option(
     "--unplug",
     is_flag=True,
-    help="Also cut the hosts off from etcd, like an unplugged cable. The swarm then shows them as Down.",
+    help="Cut the group off from etcd even if it has a majority of the managers.",
 )
 @fault_scope_options(Partition, on=False)
 def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) -> None:
     """Cut the network between groups of hosts. A single group is cut off from all other hosts.
 
-    Separate the hosts of a group with commas. A site stands for its hosts, and for etcd and your machine if
-    they lie there. With --container, the partition cuts off containers instead of hosts.
+    As on Docker, a host that no longer reaches a majority of the managers goes down: it refuses changes to
+    the swarm, and its tasks move. --plane, --network, --port, --protocol and --flows cut only that traffic.
+
+    Separate the hosts of a group with commas. A site stands for its hosts, and for your machine if it lies
+    there. With --container, the partition cuts off containers instead of hosts.
 
     \b
     shoal chaos partition node-1 node-2 --for 10s
     shoal chaos partition eu us                               between two sites
-    shoal chaos partition node-1 --unplug                     also from the store
+    shoal chaos partition node-3                              from all others
     shoal chaos partition node-1,node-2 node-3 --plane data   only containers
     shoal chaos partition node-1 node-2 --one-way             only one way
     shoal chaos partition node-1 --flap 2s --for 1m           on and off
@@ -116,11 +117,7 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
     step = PartitionStep(mode=mode, flows=flows, flap=flap, **scope)
     if not sides and not step.selects_packets:
         raise ClusterError("say what is cut off: hosts, as in node-1, or --container")
-    aimed = aim_at_site_members(require_running_cluster(name), step)
-    cuts_hosts = len(sides) == 1 and not (
-        step.planes or step.selects_packets or ETCD in aimed.on + aimed.peers
-    )
-    inject_and_print_fault(name, step, as_json=as_json, note=STILL_READY if cuts_hosts else "")
+    inject_and_print_fault(name, step, as_json=as_json)
 
 
 def _nodes_not_in_group(name: str, group: tuple[str, ...]) -> tuple[str, ...]:
@@ -129,6 +126,11 @@ def _nodes_not_in_group(name: str, group: tuple[str, ...]) -> tuple[str, ...]:
     if not others:
         raise ClusterError("there is no other host: name a second group")
     return others
+
+
+def _describe_row(seen: ActiveFault, cluster: Cluster) -> str:
+    text = describe_active_fault(seen, topology=cluster.topology)
+    return f"{text}; {NO_MAJORITY}" if seen.cuts_store and not seen.fault.scope.is_witness else text
 
 
 @command.command("list")
@@ -162,7 +164,7 @@ def list_faults(name: str, as_json: bool) -> None:
                     "node": node,
                     "id": seen.fault.id,
                     "kind": type(seen.fault.kind).__name__,
-                    "what": describe_active_fault(seen),
+                    "what": describe_active_fault(seen, topology=cluster.topology),
                     "peers": seen.fault.scope.peers,
                     "planes": seen.fault.scope.planes,
                     "networks": seen.fault.scope.networks,
@@ -172,18 +174,19 @@ def list_faults(name: str, as_json: bool) -> None:
                     "ports": seen.fault.scope.ports,
                     "remaining_s": round(seen.remaining_s, 3),
                     "hits": seen.hits,
+                    "without_majority": seen.cuts_store,
                 }
                 for node, seen in active_faults
             ]
         )
     elif active_faults:
         rows = [
-            (node, seen.fault.id, describe_active_fault(seen), f"{seen.remaining_s:.1f}", seen.hits)
+            (node, seen.fault.id, _describe_row(seen, cluster), f"{seen.remaining_s:.1f}", seen.hits)
             for node, seen in active_faults
         ]
         print_table(("HOST", "ID", "WHAT", "SECONDS LEFT", "HITS"), rows)
         print_next_step(suggested_command("chaos heal", name), "to end all of them; add an ID to end one")
-    else:
+    elif not cluster.lost_members:
         click.echo("No fault is active.")
 
 

@@ -15,6 +15,7 @@ from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.site_members import hosts_named
 from shoal.system.advice.suggestions import suggested_command
 lazy from shoal.cli.node_calls import call_node
+lazy from shoal.cli.partition_return import return_partitions
 
 POLL_S = 0.1
 _for_option = click.option(
@@ -76,13 +77,16 @@ def _halt(name: str, target: str, verb: Literal["kill", "pause", "resume"]) -> l
 
 
 def _faults_by_host(name: str, hosts: list[str] | None = None) -> dict[str, list[str] | None]:
-    """Return the ids of the faults of some living hosts, or of all; None for one that does not answer."""
+    """Return the ids of the faults of some living hosts, or of all; None for one that does not answer.
+
+    Partitions of whole hosts are left out, because they outlast a restart.
+    """
     faults: dict[str, list[str] | None] = {}
     for entry in require_running_cluster(name).nodes:
         if entry.is_alive and (hosts is None or entry.config.name in hosts):
             try:
                 active = call_node(entry, lambda client: client.list_active_faults())
-                faults[entry.config.name] = [seen.fault.id for seen in active]
+                faults[entry.config.name] = [seen.fault.id for seen in active if not seen.fault.scope.cuts]
             except ClusterError:
                 faults[entry.config.name] = None
     return faults
@@ -104,6 +108,7 @@ def _restart(name: str, hosts: list[str]) -> list[str]:
     sentences = _describe_ending_faults(name, hosts)
     for host in hosts:
         lifecycle.restart(name, host)
+        sentences += return_partitions(name, host)
     holders: dict[str, list[str]] = {}
     for host, faults in _faults_by_host(name).items():
         for fault in faults or ():
@@ -168,6 +173,8 @@ def pause(node: str, lasts: float | None, name: str) -> None:
             name, hosts, lambda entry: entry.is_paused or entry.state == "silent", lasts
         ):
             lifecycle.kill_pause_or_resume_node(name, host, "resume")
+            for note in return_partitions(name, host):
+                click.echo(note, err=True)
 
 
 @click.command()
@@ -179,7 +186,9 @@ def resume(node: str, name: str) -> None:
     \b
     shoal resume node-2
     """
-    _print_outcome_and_next_step(_halt(name, node, "resume"), "running again", "status", name)
+    hosts = _halt(name, node, "resume")
+    notes = [note for host in hosts for note in return_partitions(name, host)]
+    _print_outcome_and_next_step(hosts, "running again", "status", name, notes)
 
 
 @click.command()

@@ -1,4 +1,4 @@
-"""shoal status: shows the nodes, services and open ports of a cluster."""
+"""shoal status: shows the nodes, services, faults and open ports of a cluster."""
 
 import os
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ import click
 lazy from rich.console import Group
 lazy from rich.table import Table
 
-from shoal.cli import service_status, site_status
+from shoal.cli import fault_status, service_status, site_status
 from shoal.cli.output import (
     build_table,
     json_option,
@@ -64,6 +64,7 @@ def gather_status(name: str) -> dict[str, Any]:
         "errors": describe_failed_processes(cluster),
         "nodes": nodes,
         "services": service_status.fetch_services(_manager_clients(cluster.nodes, nodes)),
+        "faults": fault_status.faults_json(cluster, statuses),
         "open": sorted(open_ports, key=lambda port: (port["port"], port["address"], port["protocol"])),
         **site_status.sites_json(cluster.nodes[0].config.topology, filter(None, statuses.values())),
     }
@@ -192,6 +193,8 @@ def render_status(gathered: dict[str, Any]) -> Group:
         parts += ["", build_table(columns, rows, GAP)]
     if services := gathered["services"]:
         parts += ["", build_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)]
+    if gathered["faults"]:
+        parts += ["", build_table(fault_status.COLUMNS, fault_status.fault_table_rows(gathered), GAP)]
     if lines := format_published_port_lines(gathered):
         parts += ["", OPEN, *lines]
     if lines := list(site_status.describe_lateness(gathered)):
@@ -204,7 +207,7 @@ def render_status(gathered: dict[str, Any]) -> Group:
 @name_option
 @json_option
 def command(name: str, as_json: bool) -> int:
-    """Show the hosts and sites of a cluster, and the services of its swarm.
+    """Show the hosts, sites and active faults of a cluster, and the services of its swarm.
 
     STORE is the latest etcd revision that the host has seen. SEEN BY is how many other hosts see it
     alive. RUNNING counts the containers of a host, and the tasks of a service. An asterisk marks the host
@@ -236,6 +239,9 @@ def _print_running_cluster(gathered: dict[str, Any]) -> None:
     if services := gathered["services"]:
         click.echo()
         print_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)
+    if gathered["faults"]:
+        click.echo()
+        print_table(fault_status.COLUMNS, fault_status.fault_table_rows(gathered), GAP)
     if lines := format_published_port_lines(gathered):
         click.echo("\n".join(["", OPEN, *lines]))
     nodes: list[dict[str, Any]] = gathered["nodes"]

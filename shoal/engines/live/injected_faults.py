@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.edge.grpc.client import NodeClient
@@ -22,6 +23,19 @@ class NodeFaultTracker:
         """When each fault expires, in time.monotonic() seconds."""
         self._healed: set[str] = set()
         """Faults that are marked as healed here, but not yet on the node."""
+        self._deferred: list[tuple[FaultInjectionRequest, float]] = []
+        """The faults that began while the node was frozen, each with the time of its end."""
+
+    def defer_fault(self, injection: FaultInjectionRequest) -> None:
+        """Keep a fault for a frozen node, until ``inject_deferred_faults``."""
+        self._deferred.append((injection, time.monotonic() + injection.duration_s))
+
+    async def inject_deferred_faults(self) -> None:
+        """Give a node that runs again the rest of each fault that it has missed. Raises NodeError."""
+        deferred, self._deferred = self._deferred, []
+        for injection, end in deferred:
+            if (left_s := end - time.monotonic()) > 0:
+                await self.inject_fault(replace(injection, duration_s=left_s))
 
     async def inject_fault(self, injection: FaultInjectionRequest) -> str:
         """Inject a fault into the node. Raises NodeError.
@@ -48,6 +62,7 @@ class NodeFaultTracker:
 
     def mark_for_healing(self, ids: tuple[str, ...] = ()) -> None:
         """Mark the faults with these ids, or all faults, to be healed. The node is not contacted yet."""
+        self._deferred = [waiting for waiting in self._deferred if ids and waiting[0].id not in ids]
         self._healed |= {identity for identity in self._ends if not ids or identity in ids}
 
     async def heal_marked_faults(self) -> None:

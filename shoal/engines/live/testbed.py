@@ -222,6 +222,8 @@ class LiveTestbed:
         self._paused.pop(node, None)
         await self._run_serially_in_thread(self.hosts[node].power.resume)
         await self._faults[node].heal_marked_faults()
+        if node not in self._killed:
+            await self._faults[node].inject_deferred_faults()
 
     async def _freeze_and_drain_output(self, *nodes: str) -> None:
         """Freeze the programs of nodes and read their output, so that a kill or pause loses none of it."""
@@ -251,6 +253,9 @@ class LiveTestbed:
 
         Return the node's warning if the fault cannot take full effect, and otherwise "".
         """
+        if node in self._paused and injection.scope.cuts:  # all hosts get a partition, whomever it names
+            self._faults[node].defer_fault(injection)
+            return ""
         return "" if node in self._killed else await self._faults[node].inject_fault(injection)
 
     async def end_faults(self, ids: tuple[str, ...] = ()) -> None:

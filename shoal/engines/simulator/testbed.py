@@ -195,7 +195,8 @@ class SimulatedTestbed(WorldListener):
                 del host.disk.faults[fault]
             if host.agent is not None:
                 faults = host.agent.faults
-                faults.end_faults(ids or [seen.fault.id for seen in faults.list_active_faults(now)], now)
+                listed = faults.list_active_faults(now, with_witnessed=True)
+                faults.end_faults(ids or [seen.fault.id for seen in listed], now)
         self._schedule_snapshot()
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:

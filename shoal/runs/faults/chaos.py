@@ -17,8 +17,10 @@ from shoal.runs.faults.recipe_themes import recipe_for_seed
 from shoal.runs.faults.varied_workloads import with_random_workload_options
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
+from shoal.scenario.schema.swarm_steps import CreateServiceStep
 from shoal.scenario.schema.targets import has_several_targets, with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variable_values_for_seed
@@ -58,6 +60,8 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         else:
             drawn = FaultGenerator(chaos, scenario, rng).generate_fault_steps()
             _append_with_ids(steps, until, drawn, chaos.until_s(scenario.lasts))
+    if not _has_services(scenario):
+        steps = [_sparing_the_store(step) for step in steps]
     timeline = tuple(sorted([*scenario.timeline, *steps], key=lambda step: step.at))
     variant = replace(
         ScenarioWithChangedFaults.from_scenario(scenario),
@@ -92,6 +96,20 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
             adds_readers=any(isinstance(recipe, NetworkFaultGenerator) for recipe in recipes),
         )
     return with_one_target_per_step(variant, seed)
+
+
+def _has_services(scenario: Scenario) -> bool:
+    return bool(scenario.services) or any(isinstance(step, CreateServiceStep) for step in scenario.timeline)
+
+
+def _sparing_the_store(step: model.AnyStep) -> model.AnyStep:
+    """Let a drawn partition cut only the wire.
+
+    Without services, the swarm only stands for the program's network. A container that it could not start
+    during a partition would be no finding about the program.
+    """
+    is_of_hosts = isinstance(step, PartitionStep) and step.cuts_whole_hosts
+    return replace(step, majority=False) if is_of_hosts else step
 
 
 def _append_with_ids(

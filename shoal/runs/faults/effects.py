@@ -163,8 +163,12 @@ def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnd
         effect,
         hits=counted.hits,
         swarm_hits=0 if isinstance(step, ClockSkewStep) else swarm_hits,
-        is_lower_bound=not all(share.is_exact for share in fault.shares),
+        is_lower_bound=not all(share.is_exact for share in _applying_shares(fault)),
     )
+
+
+def _applying_shares(fault: Fault) -> list[FaultOnNode]:
+    return [share for share in fault.shares if not share.is_witness]
 
 
 def _with_unread_calls(effect: FaultEffect, fault: Fault) -> FaultEffect:
@@ -204,13 +208,14 @@ def _should_count_node_internal_calls(
         if subject.services or (has_containers and has_dropped_containers):
             return True  # containers have lost each other's names, and their packets no longer meet the fault
     # A node that loses the store, or its lease, takes its containers out of DNS and routing.
-    may_lose_lease = Plane.STORE in fault.planes or Plane.CLOCK in fault.planes
+    has_lost_majority = share.count is not None and share.count.has_cut_store
+    may_lose_lease = has_lost_majority or Plane.STORE in fault.planes or Plane.CLOCK in fault.planes
     return may_lose_lease and (subject.services or has_containers)
 
 
 def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: SystemUnderTest) -> str:
     """Return a hint that tells the user why a fault may have had no effect, and what to change."""
-    if not fault.shares:
+    if not (shares := _applying_shares(fault)):
         return "its hosts were down: choose another time"
     is_own = set(fault.planes) <= {*OWN_PLANES}
     if not (is_own or subject.services or step.containers):
@@ -218,7 +223,7 @@ def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: System
             hosts = [name for name in side if name not in OUTSIDERS]
             if hosts and fault.hosts.isdisjoint(side):
                 return _advice_for_nodes_without_containers(hosts)
-    if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
+    if unknown := [share.node for share in shares if share.count is None or not share.is_exact]:
         return f"the last counts of {', '.join(unknown)} are unknown: keep the host up during the fault"
     if isinstance(step, CallFaultStep):
         return _NO_MATCHING_CALL

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from shoal.docker.compose.replicas import unaffected_replica_notes
 from shoal.docker.deployment.tracker import DockerClient
+from shoal.node.chaos.faults import Scope
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.runs.faults.effects import SystemUnderTest, effect_of_fault
 from shoal.runs.faults.lateness import LatenessObserver
@@ -34,13 +35,13 @@ class FaultEffectCounter:
         self._unread: dict[str, list[FaultOnNode]] = {}
         """For each node, the faults whose final counts are unknown, oldest first."""
 
-    async def record_injection(self, fault: Fault, node: str) -> None:
+    async def record_injection(self, fault: Fault, node: str, scope: Scope) -> None:
         """Record that a fault was sent to a node."""
         if node not in self._docker.living:
-            if self._is_fault_applied_by_node(fault.step, node):
+            if not scope.is_witness and self._is_fault_applied_by_node(fault.step, node):
                 fault.notes.append(f"{node} was down when it began")
             return
-        share = FaultOnNode(node, fault)
+        share = FaultOnNode(node, fault, is_witness=scope.is_witness)
         fault.shares.append(share)
         self._unread.setdefault(node, []).append(share)
         if len(self._unread[node]) >= UNREAD_MAX:
@@ -50,7 +51,7 @@ class FaultEffectCounter:
         """Record that a node is going down, and loses its counters."""
         self._lateness.forget(node)
         for share in self._unread.pop(node, ()):
-            if self._is_fault_applied_by_node(share.fault.step, node):
+            if not share.is_witness and self._is_fault_applied_by_node(share.fault.step, node):
                 # Only a simulated kill leaves no time between the last reading and the end of the node.
                 if not (is_kill and self._testbed.world == "simulated"):
                     share.is_exact = False

@@ -221,7 +221,7 @@ class LifecycleStepExecutor:
                 left_s = min(fault.expires - self._testbed.now(), injection.duration_s)
                 if fault.ended is None and left_s > ROUNDING_S:
                     await self._testbed.inject_fault(node, replace(injection, duration_s=left_s))
-                    await self._counter.record_injection(fault, node)
+                    await self._counter.record_injection(fault, node, injection.scope)
 
     async def _apply_step_to_container(self, step: model.LifecycleStep) -> None:
         name = step.container

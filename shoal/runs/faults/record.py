@@ -41,6 +41,8 @@ class FaultOnNode:
     fault: Fault
     count: FaultCount | None = None
     is_exact: bool = True
+    is_witness: bool = False
+    """Whether the node only knows of a partition, whose packets other nodes drop."""
 
 
 @dataclass(slots=True, eq=False)

@@ -21,6 +21,7 @@ from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.compose_files import FILE_BYTES_MAX, has_keys_of_compose_file
+from shoal.scenario.files.earlier_releases import is_name_of_saved_scenario, with_partitions_as_saved
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.grid import KEY as VARY
 from shoal.scenario.files.grid import Point, at_point, describe_point, grid_of, grid_problems
@@ -141,6 +142,7 @@ def _scenario_from_file(
         raise ScenarioError(f"{path}: {error}") from None
     if isinstance(value, dict):
         value.setdefault("title", path.name)
+    value = with_partitions_as_saved(value, is_saved=is_name_of_saved_scenario(path))
     scenario = scenario_from_parsed_yaml(value, positions, str(path), path.parent)
     for traffic in scenario.traffic:
         mask_password(traffic.system, traffic.password)
@@ -207,10 +209,13 @@ def resolve_references(
     return with_absolute_folders(scenario, path.parent)
 
 
-def parse(text: str, name: str = "scenario") -> Scenario:
-    """Read a scenario from text. ``name`` is the name of the file in errors. Raises ScenarioError."""
+def parse(text: str, name: str = "scenario", *, is_saved: bool = False) -> Scenario:
+    """Read a scenario from text. ``name`` is the name of the file in errors. Raises ScenarioError.
+
+    ``is_saved`` says that some release of Shoal has written the text.
+    """
     value, positions = parse_yaml(text, name)
-    return scenario_from_parsed_yaml(value, positions, name)
+    return scenario_from_parsed_yaml(with_partitions_as_saved(value, is_saved=is_saved), positions, name)
 
 
 def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str, folder: Path = Path()) -> Scenario:

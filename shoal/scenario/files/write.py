@@ -11,6 +11,7 @@ from shoal.node.chaos import durations
 from shoal.scenario.files.yaml12 import (
     Yaml12Dumper,
 )
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.values import Seconds
@@ -84,6 +85,8 @@ def _non_default_fields(value: msgspec.Struct) -> dict[str, Any]:
             default = msgspec.NODEFAULT
         if content != default:
             shown[field.encode_name] = _to_builtins(content)
+    if isinstance(value, PartitionStep) and value.cuts_whole_hosts:
+        shown["majority"] = value.majority  # see earlier_releases.py
     if settings.tag is not None:
         at = {"at": shown.pop("at")} if "at" in shown else {}
         shown = {**at, str(settings.tag_field): settings.tag, **shown}

@@ -35,7 +35,8 @@ Fraction = Annotated[float, ChaosCliParameter(unit="fraction"), FRACTION]
 
 class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     """Cuts the network between `groups` of hosts, or cuts the hosts in `on` off from `peers` or all
-    others."""
+    others. A host that no longer reaches a majority of the managers loses etcd, unless the step selects
+    planes, networks, containers, protocols, ports or flows."""
 
     groups: tuple[tuple[str, ...], ...] = ()
     """The sides, each a list of hosts."""
@@ -53,6 +54,18 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     A `bridge` splits `on` or `containers` in half, and only the middle member reaches both halves."""
     spared: tuple[str, ...] | None = msgspec.field(name="except", default=None)
     """Cuts `containers`, as one side, off from all containers except these."""
+    majority: bool = True
+    """If false, etcd is a machine of its own, which a host loses only if it is cut off from `etcd_site`."""
+
+    @property
+    def cuts_whole_hosts(self) -> bool:
+        """Whether the step selects no part of the traffic between its hosts."""
+        return self.flows is Flows.ALL and not (self.planes or self.networks or self.selects_packets)
+
+    @property
+    def follows_majority(self) -> bool:
+        """Whether the hosts that it leaves without a majority of the managers lose the store."""
+        return self.majority and self.cuts_whole_hosts
 
     def with_other_side(self, containers: Iterable[str]) -> PartitionStep:
         """Return the step with the `to` that follows from its `except`, among all ``containers``."""

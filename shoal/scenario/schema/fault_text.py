@@ -1,8 +1,11 @@
 """Formats for the user which nodes, containers and traffic a fault applies to."""
 
+from collections.abc import Mapping, Sequence
+
 from shoal.node.chaos.faults import Direction, Scope
 from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault
+from shoal.node.topology import Topology
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.host_fault_steps import BackendsKeptStep, FlowsKeptStep
 from shoal.scenario.schema.step import FaultStep
@@ -18,6 +21,7 @@ _INTERNAL: dict[tuple[Plane, ...], str] = {
     step.only_planes: step.text for step in (FlowsKeptStep, BackendsKeptStep)
 }
 """These planes carry updates inside a node, so "no traffic" would not explain their faults."""
+NO_MAJORITY = "no majority of the managers"
 _PLANES = {
     Plane.DATA: "overlay networks",
     Plane.CABLE: "the LAN",
@@ -30,15 +34,25 @@ _PLANES = {
 }
 
 
-def describe_active_fault(seen: ActiveFault, *, in_words: bool = False) -> str:
+def with_site_names(hosts: Sequence[str], sites: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the names of hosts, with a site's name in place of all its hosts."""
+    whole = {host: site for site, members in sites.items() if {*members} <= {*hosts} for host in members}
+    return list(dict.fromkeys(whole.get(host, host) for host in hosts))
+
+
+def describe_active_fault(
+    seen: ActiveFault, *, in_words: bool = False, topology: Topology | None = None
+) -> str:
     """Describe a fault of one node: "no traffic to and from node-2 (data)".
 
     ``in_words`` spells the planes out in plain words, and omits them if all traffic between hosts is hit.
+    With a ``topology``, whole sites are named as such.
     """
     scope, kind = seen.fault.scope, seen.fault.kind
-    peers = (
-        _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _describe_direction(scope)
-    )
+    if scope.is_witness:
+        return NO_MAJORITY
+    names = ", ".join(with_site_names(scope.peers, topology.sites)) if topology else ",".join(scope.peers)
+    peers = _WITH_PEERS[scope.direction] + names if names else _describe_direction(scope)
     what = _INTERNAL.get(scope.planes) or kind.describe() + peers + _describe_packet_filter(scope)
     manner = kind.description_suffix()
     planes, networks = ", ".join(scope.planes), ", ".join(scope.networks)

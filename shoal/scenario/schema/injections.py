@@ -9,6 +9,7 @@ from shoal.node.chaos.faults import (
     GOSSIP_PORT,
     PEERS_MAX,
     SWARM_PORT,
+    Cut,
     Direction,
     FaultInjectionRequest,
     Scope,
@@ -72,7 +73,7 @@ def fault_injection_requests(
         for node in nodes:  # see Scope.selects_containers_and_peers
             yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
         return
-    needs_bridges = FULL_SPEED_MEMBERS_MAX < len(nodes) <= PEERS_MAX  # only the simulator has more
+    cuts = _cuts_of(ends) if isinstance(step, PartitionStep) and step.follows_majority else ()
     peers_of = {node: set(peers or nodes) for node, peers, _ in ends}
     for node, peers, direction in ends:
         containers = tuple(name for name in step.containers if node in homes.get(name, ()))
@@ -82,7 +83,6 @@ def fault_injection_requests(
         packets = containers, step.to, step.protocols, step.ports
         others = tuple(peer for peer in peers if peer != ETCD)
         planes = _planes_towards(peers, chosen)
-        is_mutual = bool(others) and all(node in peers_of.get(peer, ()) for peer in others)
         is_on_all = not node_groups_of(step)
         scope = Scope(
             others,
@@ -91,14 +91,43 @@ def fault_injection_requests(
             step.networks,
             *packets,
             is_on_all_hosts=is_on_all,
-            is_mutual=is_mutual,
-            bridges=_find_bridges(node, nodes, peers_of) if needs_bridges else (),
+            is_mutual=_is_mutual(node, others, peers_of),
+            bridges=_find_bridges(node, nodes, peers_of),
+            cuts=cuts,
         )
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
+    for witness in (node for node in nodes if cuts and node not in peers_of):
+        yield witness, FaultInjectionRequest(kind, Scope(planes=(), cuts=cuts), step.lasts, step.id)
+
+
+def scope_in_partition(node: str, cuts: tuple[Cut, ...], nodes: Sequence[str]) -> Scope:
+    """Return a host's part of a partition, for a host that has lost its faults."""
+    own = next((cut for cut in cuts if node in cut.hosts), None)
+    if own is None:
+        return Scope(planes=(), cuts=cuts)
+    peers_of = {host: set(cut.peers or nodes) for cut in cuts for host in cut.hosts}
+    is_mutual, bridges = _is_mutual(node, own.peers, peers_of), _find_bridges(node, nodes, peers_of)
+    return Scope(own.peers, own.direction, is_mutual=is_mutual, bridges=bridges, cuts=cuts)
+
+
+def _cuts_of(ends: Sequence[FaultEnd]) -> tuple[Cut, ...]:
+    """Return a partition as a whole, with one cut for all hosts that have the same peers."""
+    hosts_by_peers: dict[tuple[tuple[str, ...], Direction], list[str]] = {}
+    for node, peers, direction in ends:
+        if peers != (ETCD,):
+            others = tuple(peer for peer in peers if peer != ETCD)
+            hosts_by_peers.setdefault((others, direction), []).append(node)
+    return tuple(Cut((*hosts,), peers, direction) for (peers, direction), hosts in hosts_by_peers.items())
+
+
+def _is_mutual(node: str, peers: Sequence[str], peers_of: Mapping[str, set[str]]) -> bool:
+    return bool(peers) and all(node in peers_of.get(peer, ()) for peer in peers)
 
 
 def _find_bridges(node: str, nodes: Sequence[str], peers_of: Mapping[str, set[str]]) -> tuple[str, ...]:
     """Return a few hosts that a fault leaves connected to ``node``, and together to most of its peers."""
+    if not FULL_SPEED_MEMBERS_MAX < len(nodes) <= PEERS_MAX:  # only the simulator has more
+        return ()
 
     def is_cut(one: str, other: str) -> bool:
         return other in peers_of.get(one, ()) or one in peers_of.get(other, ())

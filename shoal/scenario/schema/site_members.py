@@ -1,6 +1,7 @@
 """Lets steps name a site in place of its hosts.
 
-In a fault between two sides, a site also stands for etcd and the user's machine if they lie there.
+In a fault between two sides, a site also stands for etcd and the user's machine if they lie there. But in a
+partition, etcd stays with the majority of the managers, unless it has a site without hosts.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -108,7 +109,9 @@ def _outsiders_hit_by(step: FaultStep, topology: Topology) -> dict[str, str]:
     if is_narrowed or Plane.CABLE not in step.default_planes():
         return {}
     tracks_flows = isinstance(step, PartitionStep) and step.flows is not Flows.ALL
-    if tracks_flows or Plane.STORE not in step.to_impairment().planes:
+    follows_majority = isinstance(step, PartitionStep) and step.follows_majority
+    is_with_managers = follows_majority and bool(topology.sites[topology.store_site])
+    if tracks_flows or is_with_managers or Plane.STORE not in step.to_impairment().planes:
         return {REAL_MACHINE: topology.machine_site}
     return {REAL_MACHINE: topology.machine_site, ETCD: topology.store_site}
 

@@ -45,7 +45,7 @@ def sides(world: World) -> str:
         3,
         [
             ({"on": (THREE,)}, APART),
-            ({"on": (THREE,), "planes": UNPLUGGED}, APART),
+            ({"on": (THREE,), "planes": BETWEEN_NODES}, APART),
             ({"on": (THREE,), "mode": Mode.REJECT}, APART),
             ({"on": (THREE,), "ports": (2377, 7946)}, APART),
             ({"groups": ((THREE,), (ONE, TWO)), "one_way": True}, APART),
@@ -74,9 +74,10 @@ def test_the_names_on_each_side_of_a_long_partition(cut: dict, expected: str) ->
         for _ in range(10):
             await settle(world)
             assert sides(world) == expected
+        loses_store = not all(world.running_agent(node).swarm_cache.connected for node in world.hosts)
         for node in world.hosts:
             heal(world, node)
-        await settle(world, 5 if Plane.STORE in cut.get("planes", ()) else 0.001)
+        await settle(world, 5 if loses_store else 0.001)
         assert sides(world) == before
 
     play(scenario, nodes=len(expected.split()))

@@ -147,19 +147,20 @@ def test_a_script_names_a_mistake():
 @pytest.mark.parametrize(
     ("fault", "down"),
     [
-        ({"groups": [["eu"], ["us"]]}, ["node-4"]),
-        ({"on": ["eu"], "peers": ["us"]}, ["node-4"]),
-        ({"on": ["us"], "peers": ["eu"]}, ["node-4"]),
+        ({"groups": [["eu"], ["us"]]}, []),
+        ({"groups": [["eu"], ["us"]], "majority": False}, ["node-4"]),
+        ({"on": ["eu"], "peers": ["us"], "majority": False}, ["node-4"]),
+        ({"on": ["us"], "peers": ["eu", "asia"]}, ["node-4"]),
         ({"on": ["asia"]}, ["node-5"]),
         ({"on": ["eu"]}, ["node-4", "node-5"]),
-        ({"groups": [["us"], ["eu"]], "one_way": True}, ["node-4"]),
+        ({"groups": [["us"], ["eu", "asia"]], "one_way": True}, ["node-4"]),
         ({"groups": [["node-3"], ["eu"]]}, ["node-3"]),
         ({"groups": [["us"], ["asia"]]}, []),
         ({"groups": [["eu"], ["us"]], "planes": ["data"]}, []),
         ({"groups": [["node-1", "node-2", "node-3"], ["us"]], "planes": ["data", "cable"]}, []),
     ],
 )
-def test_hosts_that_are_cut_from_the_site_of_etcd_go_down(fault, down):
+def test_hosts_that_are_cut_from_the_managers_go_down(fault, down):
     with allowing_idle_faults(), shoal.simulated(sites={"eu": 3, "us": 1, "asia": 1}, links=FAR) as swarm:
         swarm.do("partition", seconds=10, **fault)
         swarm.sleep(8)
@@ -188,7 +189,7 @@ def test_a_site_that_is_cut_off_works_within():
     ).result
     assert result.failures == ()
     assert [fault.what for fault in result.faults] == ["cut on eu for 20s"]
-    said = "your machine is on the side of eu, and the swarm's etcd is on the side of us"
+    said = "your machine is on the side of eu"
     assert result.steps[0].said == said
 
 

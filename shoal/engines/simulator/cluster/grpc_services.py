@@ -40,8 +40,8 @@ class RecordingFaultInjector:
     def end_faults(self, ids: Sequence[str], now: float) -> tuple[str, ...]:
         return tuple(self._driver.apply_and_record_input(Heal(self._agent.config.name, tuple(ids))))
 
-    def list_active_faults(self, now: float) -> tuple[ActiveFault, ...]:
-        return self._agent.faults.list_active_faults(now)
+    def list_active_faults(self, now: float, *, with_witnessed: bool = False) -> tuple[ActiveFault, ...]:
+        return self._agent.faults.list_active_faults(now, with_witnessed=with_witnessed)
 
     def fault_counts(self, now: float) -> tuple[FaultCount, ...]:
         return self._agent.faults.fault_counts(now)

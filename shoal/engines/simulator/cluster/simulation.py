@@ -131,7 +131,7 @@ class Simulation:
         )
         if initial.set_up:
             try:
-                await set_up_and_execute_steps(parse(initial.set_up), self.testbed)
+                await set_up_and_execute_steps(parse(initial.set_up, is_saved=True), self.testbed)
             except StepFailed as error:
                 await self.world.end()
                 raise Failed(str(error)) from None

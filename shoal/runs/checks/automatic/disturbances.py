@@ -55,7 +55,8 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
             return disturbance
         case FaultStep():
             disturbance = replace(disturbance, breaks_connections=step.breaks_connections())
-            return _with_targets_of_network_fault(facts, step, disturbance)
+            outvoted = [share.node for share in fault.shares if share.count and share.count.has_cut_store]
+            return _with_targets_of_network_fault(facts, step, outvoted, disturbance)
         case model.LifecycleStep() | model.DiskStep():
             targets = facts.programs_named(step.container) | _programs_on(facts, [step.node])
             takes_down = isinstance(step, model.KillStep | model.RestartStep)
@@ -85,8 +86,13 @@ def _programs_on(facts: Facts, nodes: Sequence[str]) -> frozenset[str]:
     return frozenset(name for name, program in facts.programs.items() if not program.nodes.isdisjoint(nodes))
 
 
-def _with_targets_of_network_fault(facts: Facts, step: FaultStep, disturbance: Disturbance) -> Disturbance:
-    """Add the programs that a fault names as a whole, or else the ends of the used links in its scope."""
+def _with_targets_of_network_fault(
+    facts: Facts, step: FaultStep, outvoted: Sequence[str], disturbance: Disturbance
+) -> Disturbance:
+    """Add the programs that a fault names as a whole, or else the ends of the used links in its scope.
+
+    ``outvoted`` are the hosts that it has left without a majority of the managers.
+    """
 
     def select(containers: Sequence[str], nodes: Sequence[str]) -> frozenset[str]:
         names = facts.programs_named(*containers) if containers else frozenset(facts.programs)
@@ -101,7 +107,8 @@ def _with_targets_of_network_fault(facts: Facts, step: FaultStep, disturbance: D
     if isinstance(step, PartitionStep) and step.groups:
         groups = [select((), nodes) for nodes in step.groups]
         sides = [(group, other) for group in groups for other in groups if other is not group]
-    if parted := hosts_parted_from_etcd(step):  # once their leases end, all others stop sending to them
+    # Once the leases of these hosts end, all others stop sending to them.
+    if parted := [*hosts_parted_from_etcd(step), *outvoted]:
         sides.append((select((), parted), select((), ())))
     planes = set(step.planes or step.default_planes())
     acts_within_hosts = not planes.isdisjoint({Plane.CONTAINERS, Plane.NAMES, Plane.PORTS, Plane.BALANCERS})

@@ -165,7 +165,7 @@ async def test_empty_datagrams_from_anywhere_end_no_capture(bench: Bench) -> Non
 async def test_faults_are_told_when_they_begin_and_when_they_end(bench: Bench) -> None:
     async with asyncio.timeout(TIMEOUT_S), bench.client.capture_packets(CaptureFilter()) as answers:
         fault = FaultInjectionRequest(Partition(), Scope(("node-2",)), 60.0)
-        identity, _ = await bench.client.inject_fault(fault)
+        identity, *_ = await bench.client.inject_fault(fault)
         told = [(change.seen.fault.id, change.is_over) for change in await changes(answers)]
         assert told == [(identity, False)]
         await bench.client.end_faults([identity])

@@ -86,8 +86,8 @@ async def test_the_counts_of_a_fault_outlast_it_and_those_of_a_hidden_one_stay_h
 
 
 async def test_a_node_names_a_fault_that_has_no_name(bench: Bench) -> None:
-    first, _ = await bench.client.inject_fault(FaultInjectionRequest(Partition(), Scope(), 30.0))
-    second, _ = await bench.client.inject_fault(FaultInjectionRequest(Partition(), Scope(), 30.0))
+    first, *_ = await bench.client.inject_fault(FaultInjectionRequest(Partition(), Scope(), 30.0))
+    second, *_ = await bench.client.inject_fault(FaultInjectionRequest(Partition(), Scope(), 30.0))
     assert len({first, second, ""}) == 3
     assert set(await bench.client.heal_all()) == {first, second}
 

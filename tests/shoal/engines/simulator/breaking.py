@@ -21,7 +21,7 @@ def fault(world: World, node: str, kind: Kind, *planes: Plane, for_s: float = 60
 
 def heal(world: World, node: str) -> None:
     faults, now = world.running_agent(node).faults, world.clock.now()
-    faults.end_faults([seen.fault.id for seen in faults.list_active_faults(now)], now)
+    faults.end_faults([seen.fault.id for seen in faults.list_active_faults(now, with_witnessed=True)], now)
 
 
 def sandbox(world: World, node: str, name: str) -> Sandbox:

@@ -1,0 +1,71 @@
+"""Shows the active faults of a cluster in `shoal status`."""
+
+import time
+from collections.abc import Mapping
+from typing import Any
+
+from shoal.cluster.record import Cluster, ClusterError
+from shoal.node.model.status import NodeStatus
+lazy from shoal.cli.node_calls import try_node_calls
+lazy from shoal.node.chaos.table import ActiveFault
+lazy from shoal.scenario.schema.fault_text import NO_MAJORITY, describe_active_fault, with_site_names
+
+COLUMNS = ("FAULT", "ON", "WHAT", "SECONDS LEFT")
+
+
+def faults_json(cluster: Cluster, statuses: Mapping[str, NodeStatus | None]) -> list[dict[str, Any]]:
+    """Return the key "faults" of `shoal status --json`. It asks only the hosts that have one."""
+    having = [entry for entry in cluster.nodes if (status := statuses[entry.config.name]) and status.faults]
+    parts: dict[str, list[tuple[str, ActiveFault]]] = {}
+    if having:
+        calls = [(entry, lambda client: client.list_active_faults(with_witnessed=True)) for entry in having]
+        for entry, answer in zip(having, try_node_calls(calls), strict=True):
+            for seen in () if isinstance(answer, ClusterError) else answer:
+                parts.setdefault(seen.fault.id, []).append((entry.config.name, seen))
+    faults = [_fault_json(cluster, identity, seen_by) for identity, seen_by in parts.items()]
+    for member, back_at in cluster.lost_members.items():
+        faults.append(
+            {
+                "id": "",
+                "kind": "StoreMemberLost",
+                "parts": [{"nodes": [], "what": f"member {member} of the store is down"}],
+                "without_majority": [],
+                "remaining_s": round(max(0.0, back_at - time.time()), 3),
+            }
+        )
+    return faults
+
+
+def _fault_json(cluster: Cluster, identity: str, seen_by: list[tuple[str, ActiveFault]]) -> dict[str, Any]:
+    nodes_by_text: dict[str, list[str]] = {}
+    for node, seen in seen_by:
+        if not seen.fault.scope.is_witness:
+            text = describe_active_fault(seen, in_words=True, topology=cluster.topology)
+            nodes_by_text.setdefault(text, []).append(node)
+    first = seen_by[0][1].fault
+    if not nodes_by_text:  # the hosts that drop its packets are dead, and get it back when they start
+        nodes_by_text["cut off, also after a restart"] = [
+            host for cut in first.scope.cuts for host in cut.hosts
+        ]
+    return {
+        "id": identity,
+        "kind": type(first.kind).__name__,
+        "parts": [{"nodes": nodes, "what": text} for text, nodes in nodes_by_text.items()],
+        "without_majority": [node for node, seen in seen_by if seen.cuts_store],
+        "remaining_s": round(max(seen.remaining_s for _, seen in seen_by), 3),
+    }
+
+
+def fault_table_rows(gathered: dict[str, Any]) -> list[tuple[object, ...]]:
+    """Return a row for each part of each fault in the data of `shoal status --json`."""
+    sites = {site["name"]: site["hosts"] for site in gathered["sites"]}
+    rows: list[tuple[object, ...]] = []
+    for fault in gathered["faults"]:
+        parts = [(part["nodes"], part["what"]) for part in fault["parts"]]
+        if fault["without_majority"]:
+            parts.append((fault["without_majority"], NO_MAJORITY))
+        for nodes, text in parts:
+            is_all = len(nodes) == len(gathered["nodes"]) > 1
+            hosts = "all hosts" if is_all else ", ".join(with_site_names(nodes, sites))
+            rows.append((fault["id"] or "-", hosts or "-", text, f"{fault['remaining_s']:.0f}"))
+    return rows
