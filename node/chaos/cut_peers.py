@@ -40,6 +40,7 @@ async def follow_cut_peers(table: FaultTable, peers: PeerReachability, clock: Cl
     peers.is_cut_mutual = lambda name: any(
         _is_on_both_sides(cut.fault.scope) for cut in faults_that_cut_off(table, name, clock.now())
     )
+    peers.lacks_majority = lambda: table.lacks_majority(clock.now())
     peers.list_bridges = lambda: [
         name for seen in table.list_active_faults(clock.now()) for name in seen.fault.scope.bridges
     ]
@@ -99,7 +100,7 @@ class CutNotifier:
         )
 
     def _on_changes(self, changes: Changes) -> None:
-        if self._table.is_empty:
+        if not self._table.ways:
             return
         for change in changes.of_record_types(Member):
             if isinstance(change.after, Member):  # a member that comes back has no suspects, and is none
@@ -122,7 +123,7 @@ class CutNotifier:
         table, now, before = self._table, self._clock.now(), self._is_aware
         had_same_faults = self._have_same_faults
         self._is_aware, self._have_same_faults = {}, set()
-        if table.is_empty:
+        if not table.ways:
             return
         for name in self._cache.view.members:
             ports = SWARM_PORT, GOSSIP_PORT

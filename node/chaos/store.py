@@ -75,8 +75,7 @@ class FaultyStore(StoreWrapper):
             return
         treatment = self._table.apply_to_traffic(TrafficAttributes(Plane.STORE, direction), self._clock.now())
         if treatment.mode is not None:
-            partitions = self._table.partitions_of_hosts(self._clock.now())
-            raise refusal(NO_MAJORITY if any(active.cuts_store for active in partitions) else CUT_OFF)
+            raise refusal(NO_MAJORITY if self._table.lacks_majority(self._clock.now()) else CUT_OFF)
         if treatment.delay_s > 0:
             await self._clock.sleep(treatment.delay_s)
 

@@ -200,6 +200,10 @@ class FaultTable:
             if active.fault.scope.cuts and active.fault.kind.stops_all_traffic(active.fault.start, now)
         ]
 
+    def lacks_majority(self, now: float) -> bool:
+        """Return whether partitions have taken the store from the node."""
+        return any(active.cuts_store for active in self.partitions_of_hosts(now))
+
     def set_store_cut(self, is_cut: bool, now: float) -> None:
         """Let the partitions of hosts block the store too, or no longer (majority_loss.py)."""
         cutting = self.partitions_of_hosts(now) if is_cut else []

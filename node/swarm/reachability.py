@@ -14,6 +14,7 @@ member's lease would show whether it lives. The timeout also grows with the mach
 In a large swarm, a call for each pair of nodes would overload the one machine that they share, and the
 timeouts would cause further calls. So there a node calls nobody of whom a fault has told it already, and a
 timeout ends the suspicion. That needs the notices of chaos/cut_peers.py, which simulated nodes do not send.
+That also holds on the side of a partition that has lost the store, or half of the hosts would start calling.
 """
 
 import asyncio
@@ -24,7 +25,7 @@ from enum import Enum, auto
 
 from shoal.system.machine import timeouts
 
-from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable, Telemetry
+from ..interfaces import Clock, ConnectionRefused, ControlRpcTransport, NodeCutOff, NodeUnreachable, Telemetry
 from ..model.member import Member
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
@@ -82,6 +83,8 @@ class PeerReachability:
         """Says whether a call to a member would fail before it leaves this node."""
         self.is_cut_mutual: Callable[[str], bool] = lambda name: False
         """Says whether such a member has the same fault, so that the cut ends on both sides together."""
+        self.lacks_majority: Callable[[], bool] = lambda: False
+        """Says whether a partition has taken the store from this node."""
         self._cut_mutually: set[str] = set()
         self._noticed: set[str] = set()
         """The members that have given notice of a cut. They call again when it ends."""
@@ -95,6 +98,10 @@ class PeerReachability:
     @property
     def _is_large(self) -> bool:
         return self.gets_notices and len(self._cache.view.members) > FULL_SPEED_MEMBERS_MAX
+
+    @property
+    def _counts_timeouts(self) -> bool:
+        return not self._cache.connected and not (self._is_large and self.lacks_majority())
 
     @property
     def slowdown(self) -> int:
@@ -297,7 +304,7 @@ class PeerReachability:
         return True
 
     async def _ask_in_turn(self, name: str) -> Sequence[str] | NoAnswer:
-        if not self._cache.connected:  # timeouts count then, and must not add up
+        if self._counts_timeouts:  # they must not add up
             return await self._ask(name, ())
         was_suspect = name in self._misses
         async with self.call_limit:
@@ -314,7 +321,8 @@ class PeerReachability:
                     member.control_address, sender=self._node, suspects=suspects
                 )
         except (NodeUnreachable, TimeoutError) as error:
-            if isinstance(error, NodeCutOff) or not self._cache.connected:
+            is_dead = isinstance(error, ConnectionRefused) and not self._cache.connected
+            if isinstance(error, NodeCutOff) or is_dead or self._counts_timeouts:
                 self.suspect(name)
                 return NoAnswer.MISS
             if not self._is_large:

@@ -155,7 +155,7 @@ def test_what_it_says_and_what_comes_next(shoal: Shoal) -> None:
 
 
 @pytest.mark.long
-def test_the_swarm_takes_an_unplugged_host_for_down(shoal: Shoal, cluster: Cluster) -> None:
+def test_the_swarm_takes_a_cut_off_host_for_down(shoal: Shoal, cluster: Cluster) -> None:
     engine = RawEngineClient(
         require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path, TIMEOUT_S
     )
@@ -167,8 +167,7 @@ def test_the_swarm_takes_an_unplugged_host_for_down(shoal: Shoal, cluster: Clust
             if node["Description"]["Hostname"] == "node-3"
         )
 
-    assert "--unplug cuts that, too" in shoal("partition", "node-3").stderr
-    assert shoal("partition", "node-3", "--unplug", "--for", "1m").returncode == 0
+    assert "node-3 reaches no majority of the managers" in shoal("partition", "node-3", "--for", "1m").stderr
     wait_until(lambda: state() == "down")
     shoal("heal")
     wait_until(lambda: state() == "ready")

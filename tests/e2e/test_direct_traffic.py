@@ -124,7 +124,8 @@ def test_a_transfer_lives_through_being_watched_cut_and_delayed(
         assert sum(1 for _ in packets) > 1000
     grows("direct")
 
-    assert shoal("chaos", "partition", "node-1", "node-2", "--for", "3s", "--name", NAME).returncode == 0
+    cut = ("node-1", "node-2", "--plane", "data")
+    assert shoal("chaos", "partition", *cut, "--for", "3s", "--name", NAME).returncode == 0
     wait_until(lambda: not moves(), why="the partition does not cut the transfer")
     wait_until(moves, why="the transfer does not go on after the partition")
 

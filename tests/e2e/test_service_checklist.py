@@ -206,9 +206,6 @@ def test_line_13_a_node_that_is_cut_off_keeps_its_tasks_until_it_is_back(docker:
         own = ("ps", "-q", "--filter", "name=thirteen")
         (before,) = told(docker, *own, on="node-3")
         assert shoal("chaos", "partition", "node-3", "--for", "1m", "--name", NAME).returncode == 0
-        assert (
-            shoal("chaos", "store", "away", "--on", "node-3", "--for", "1m", "--name", NAME).returncode == 0
-        )
         wait_until(lambda: run_elsewhere(docker, "thirteen"))
         assert told(docker, *own, on="node-3") == [before]
         assert shoal("chaos", "heal", "--name", NAME).returncode == 0

@@ -47,7 +47,7 @@ def test_a_demoted_master_loses_what_it_confirmed_meanwhile(lab_home, tmp_path):
         load = swarm.workload("set", NAMES, add=add, read=read, clients=1, timeout=30, settle=3)
         swarm.wait_until(lambda: len(members(first)) > 3)
 
-        swarm.do("partition", on=["role=master"], seconds=600)
+        swarm.do("partition", on=["role=master"], planes=["data"], seconds=600)
         first.execute("redis-cli", "replicaof", "no", "one")
         follow(first, third)
         swarm.do("wait", until="role=master", count=2)

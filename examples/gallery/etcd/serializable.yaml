@@ -9,7 +9,7 @@ watch:
   leads: {containers: [etcd1, etcd2, etcd3], command: [etcdctl, endpoint, status], pattern: true|false}
 traffic: [{system: etcd, model: register, consistency: serializable, from: [etcd1, etcd2, etcd3], readers: 1}]
 timeline:
-  - {at: 2s, do: partition, on: [node-3], for: 90s}
+  - {at: 2s, do: partition, on: [node-3], planes: [data, cable, control], for: 90s}
   - {at: 2s, do: wait, until: leads=true, containers: [etcd1, etcd2]}
   - {at: 7s, do: heal}
 lasts: 9s

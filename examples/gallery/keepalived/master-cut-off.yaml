@@ -11,7 +11,7 @@ watch:
     command: [sh, -c, "ip address show eth0 | grep -q 192.168.65.200 && echo master || echo backup"]
 timeline:
   - {at: 5s, do: wait, until: role=master, count: 1}
-  - {at: 5s, do: partition, on: [role=master], for: 90s}
+  - {at: 5s, do: partition, on: [role=master], planes: [data, cable, control], for: 90s}
   - {at: 5s, do: wait, until: role=master, count: 2}
   - {at: 6s, do: exec, container: client, prints: web2, within: 30s, blocks: true,
      command: [wget, -qO-, "http://192.168.65.200:8080/hostname"]}

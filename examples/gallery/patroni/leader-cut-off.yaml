@@ -13,6 +13,6 @@ watch:
 traffic: [{system: postgres, model: set, from: [pg1, pg2], password: example, clients: 1, settle: 60s}]
 timeline:
   - {at: 0s, do: wait, until: enough=t, count: 2}
-  - {at: 1s, do: partition, on: [role=primary], for: 90s}
+  - {at: 1s, do: partition, on: [role=primary], planes: [data, cable, control], for: 90s}
   - {at: 1s, do: wait, until: role=primary, containers: [pg2]}
   - {at: 3s, do: heal}

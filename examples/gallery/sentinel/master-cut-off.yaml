@@ -10,7 +10,7 @@ watch:
 # Each client writes to its own server, and replicas refuse.
 traffic: [{system: redis, model: set, from: [redis1, redis2, redis3], clients: 1}]
 timeline:
-  - {at: 3s, do: partition, on: [role=master], for: 90s}
+  - {at: 3s, do: partition, on: [role=master], planes: [data, cable, control], for: 90s}
   - {at: 3s, do: wait, until: role=master, count: 2}
   - {at: 5s, do: heal}
   - {at: 5s, do: wait, until: role=master, count: 1}

@@ -101,7 +101,7 @@ def test_a_silent_host_is_dropped_when_its_lease_ends(verb: str) -> None:
 
 def test_a_host_that_restarts_during_a_cut_learns_of_it() -> None:
     async def scenario(world: World) -> None:
-        close(world, groups=((ONE, TWO, THREE, FOUR), (FIVE,)))
+        close(world, groups=((ONE, TWO, THREE, FOUR), (FIVE,)), majority=False)
         await settle(world, 14)
         await world.kill_node(FOUR)
         await world.start(FOUR)
@@ -172,7 +172,7 @@ def end_faults(world: World, *, mutual: bool) -> None:
 def test_a_large_swarm_stays_apart_until_the_last_of_two_cuts_ends(mutual_ends_first: bool) -> None:
     async def scenario(world: World) -> None:
         await start_boxes(world)
-        close(world, groups=(LEFT, RIGHT))
+        close(world, groups=(LEFT, RIGHT), majority=False)
         await settle(world, 14)
         for node in LEFT:
             fault(world, node, Partition(), Plane.CONTROL, peers=RIGHT, for_s=600.0)
@@ -191,7 +191,7 @@ def test_a_large_swarm_stays_apart_until_the_last_of_two_cuts_ends(mutual_ends_f
 @pytest.mark.parametrize("cut", [{"groups": (LEFT, RIGHT)}, {"on": LEFT, "peers": RIGHT}], ids=str)
 def test_a_large_swarm_heals_at_once_after_a_restart_during_the_cut(cut: dict) -> None:
     async def scenario(world: World) -> None:
-        close(world, **cut)
+        close(world, **cut, majority=False)
         await settle(world, 14)
         await world.kill_node(FOUR)
         await world.start(FOUR)
@@ -219,7 +219,7 @@ def test_a_large_swarm_heals_at_once_after_a_restart_during_the_cut(cut: dict) -
 def test_a_large_swarm_stays_whole_with_a_third_group_or_a_flapping_cut(cut: dict) -> None:
     async def scenario(world: World) -> None:
         await start_boxes(world)
-        close(world, **cut)
+        close(world, **cut, majority=False)
         for _ in range(40):
             await settle(world, 1)
             assert sides(world) == WHOLE

@@ -56,7 +56,7 @@ def sides(world: World) -> str:
             ({"groups": ((ONE,), (THREE,))}, TOGETHER),
             ({"groups": ((ONE,), (THREE,)), "one_way": True}, TOGETHER),
             ({"shape": "ring"}, " ".join(["12345"] * 5)),
-            ({"shape": "bridge"}, " ".join(["1234567"] * 7)),
+            ({"shape": "bridge", "majority": False}, " ".join(["1234567"] * 7)),
             ({"on": (THREE,), "planes": (Plane.DATA,)}, TOGETHER),
             ({"on": (THREE,), "ports": (2377,)}, TOGETHER),
             ({"on": (THREE,), "flows": Flows.NEW}, TOGETHER),
@@ -136,7 +136,7 @@ def test_a_container_that_starts_on_the_far_side_appears_only_after_the_heal() -
     async def scenario(world: World) -> None:
         await overlay(world, "app")
         await start(world, ONE, "box-node-1", "app")
-        close(world, on=(TWO,))
+        close(world, on=(TWO,), planes=BETWEEN_NODES)
         await settle(world, 15)
         await start(world, TWO, "box-node-2", "app")
         await settle(world)
@@ -180,16 +180,16 @@ def test_every_host_of_a_larger_swarm_notices_within_20_seconds(few: int) -> Non
     play(scenario, nodes=40)
 
 
-def verdict_of_long_partition(tmp_path):
+def verdict_of_long_partition(tmp_path, majority=False):
     expectation = {"do": "expect", "from": "near", "to": "far"}
     scenario = {
         "title": "A long partition",
         "networks": {"app": {}},
         "containers": {"near": {"on": ONE, "network": "app"}, "far": {"on": THREE, "network": "app"}},
         "timeline": [
-            {"at": "1s", "do": "partition", "on": [THREE], "for": "30s"},
+            {"at": "1s", "do": "partition", "on": [THREE], "for": "30s", "majority": majority},
             {"at": "20s", **expectation, "reachable": False},
-            {"at": "31s", **expectation, "reachable": True},
+            {"at": "31s", **expectation, "reachable": True, "within": "3s"},
         ],
         "lasts": "40s",
     }
@@ -198,8 +198,9 @@ def verdict_of_long_partition(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_long_partition_breaks_no_invariant_and_counts_although_no_packet_meets_it(tmp_path) -> None:
-    verdict = verdict_of_long_partition(tmp_path)
+@pytest.mark.parametrize("majority", [True, False])
+def test_a_long_partition_breaks_no_invariant_and_counts_although_no_packet_meets_it(tmp_path, majority):
+    verdict = verdict_of_long_partition(tmp_path, majority)
     assert (verdict.findings, verdict.undecided) == ((), ())
 
 
@@ -224,14 +225,14 @@ def test_large_groups_heal_without_a_call_for_each_pair(still_cut: tuple[str, ..
     async def scenario(world: World) -> None:
         await start_boxes(world)
         names = tuple(world.hosts)
-        close(world, groups=(names[:8], names[8:]))
+        close(world, groups=(names[:8], names[8:]), majority=False)
         await settle(world, 14)
         assert [len(known_boxes(world, node)) for node in names] == [8] * 16
         monkeypatch.setattr(PeerReachability, "check_for_other_member", record_call)
         for node in names:
             heal(world, node)
         if still_cut:
-            close(world, groups=(still_cut, names[8:]))
+            close(world, groups=(still_cut, names[8:]), majority=False)
         await settle(world, 0.001)
         assert all(len(known_boxes(world, node)) >= 15 for node in names if node not in still_cut)
         assert len(pairs) <= 8 * len(still_cut)

@@ -89,8 +89,9 @@ def _partition_and_heal(swarm: Cluster, hosts: int, tasks: list[Task]) -> dict[s
     groups = [",".join(dict.fromkeys(f"node-{task.host}" for task in side)) for side in (left, right)]
     for own, other in sides:
         _check_answers(swarm, own[-1], other[::CONTAINERS_PER_HOST])
+    wire = ("--plane", "data", "--plane", "cable", "--plane", "control")  # so that no task moves
     begun = time.monotonic()
-    output(swarm.shoal("chaos", "partition", *groups, "--for", "30m"))
+    output(swarm.shoal("chaos", "partition", *groups, *wire, "--for", "30m"))
     cut_s = time.monotonic() - begun
     for own, other in sides:
         assert _fetch(swarm, own[-1], [other[0], other[-1]], 1) == ["none"] * 2, "the partition leaks"

@@ -46,6 +46,7 @@ def costs_ms(nodes, *variants):
 
 def partition(seconds):
     cut = {"at": "0s", "do": "partition", "groups": [["node-1", "node-2"], ["node-3"]], "for": f"{seconds}s"}
+    cut["planes"] = ["data", "cable", "control"]
     return {"lasts": f"{seconds}s", "timeline": [cut]}
 
 

@@ -25,7 +25,7 @@ SWARM = "swarm"
 """The folder of the scripts for two hosts."""
 _ROUTE = "docker run --rm --network host --cap-add NET_ADMIN alpine ip route {} blackhole 192.168.65.2"
 FAULTS = {
-    "shoal chaos partition node-2 --unplug --for 1h": _ROUTE.format("add"),
+    "shoal chaos partition node-2 --for 1h": _ROUTE.format("add"),
     "shoal chaos heal": _ROUTE.format("del"),
 }
 """Each command of Shoal's, and what does the same on the real node-2."""

@@ -131,6 +131,8 @@ class Play:
         self._first_fault_at = min(self._first_fault_at, asyncio.get_running_loop().time())
         self._begun += 1
         fields = {**msgspec.to_builtins(fault), "at": 0, "for": 900, "id": f"f{self._begun}"}
+        if fault.do == "partition":  # the model knows no managers: see tests/node/chaos/test_majority.py
+            fields["majority"] = False
         step = msgspec.convert(fields, AnyStep, dec_hook=lambda _, seconds: Seconds(seconds))
         for node, injection in fault_injection_requests(
             step, HOSTS, {name: [host] for name, host in HOST_OF.items()}

@@ -25,7 +25,7 @@ EVERYTHING = FaultInjectionRequest(
 
 
 async def test_a_fault_is_injected_listed_and_healed(bench: Bench) -> None:
-    assert await bench.client.inject_fault(EVERYTHING) == ("cut-1", "")
+    assert await bench.client.inject_fault(EVERYTHING) == ("cut-1", "", False)
     (seen,) = await bench.client.list_active_faults()
     assert (seen.fault.kind, seen.fault.scope, seen.hits) == (EVERYTHING.kind, EVERYTHING.scope, 0)
     assert 29.0 < seen.remaining_s <= 30.0

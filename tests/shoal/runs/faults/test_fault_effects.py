@@ -174,7 +174,7 @@ def test_a_script_can_ask_what_its_faults_have_touched() -> None:
         probe = swarm.run("probe", on="node-2", network="app")
         assert probe.ping("web")
         swarm.partition(["node-3"], seconds=5)
-        swarm.partition(["node-2"], seconds=5)
+        swarm.partition(["node-2"], seconds=5, planes=["data"])
         assert not probe.ping("web")
         assert [fault.hits for fault in swarm.faults] == [0, 1]
 

@@ -22,7 +22,8 @@ def timeline(*steps: str) -> Scenario:
 def directions(step: str) -> list[Direction]:
     fault = timeline(step).timeline[0]
     assert isinstance(fault, FaultStep)
-    return [injection.scope.direction for _, injection in fault_injection_requests(fault, NODES, HOMES)]
+    scopes = [injection.scope for _, injection in fault_injection_requests(fault, NODES, HOMES)]
+    return [scope.direction for scope in scopes if not scope.is_witness]
 
 
 @pytest.mark.parametrize(
@@ -93,7 +94,7 @@ def test_a_wrong_container_or_protocol_is_found_when_the_file_is_read(more: str,
 def test_a_flapping_cut_is_one_fault_with_a_period() -> None:
     step = timeline("at: 0s, do: partition, on: [node-1], flap: 2s, for: 9s").timeline[0]
     assert isinstance(step, FaultStep)
-    ((node, injection),) = fault_injection_requests(step, NODES, HOMES)
+    (node, injection), *_ = fault_injection_requests(step, NODES, HOMES)
     assert (node, injection.duration_s, injection.kind) == ("node-1", 9.0, Partition(period_s=2.0))
 
 
