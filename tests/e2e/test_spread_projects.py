@@ -1,5 +1,8 @@
 """A Compose project on several hosts keeps its names, addresses and volumes."""
 
+import shutil
+from pathlib import Path
+
 import pytest
 
 import shoal
@@ -77,4 +80,36 @@ def test_a_new_cluster_leaves_the_subnet_of_docker_gwbridge_to_the_project(tmp_p
     """)
     step = "{at: 0s, do: exec, container: linked, command: [ping, -c1, db], within: 30s}"
     result = play(parse(f"title: t\nnodes: 1\ncompose: {file}\ntimeline: [{step}]"))
+    assert result.verdict, str(result.verdict)
+
+
+PEER = """
+  {name}:
+    image: python:built-in
+    init: true
+    restart: always
+    command: [python, /peer.py, {name}, one, two, three]
+    volumes: ["./peer.py:/peer.py:ro"]
+    healthcheck: {{test: [CMD, test, -e, /tmp/met], interval: 1s, start_period: 30s}}
+    sysctls: {{net.ipv6.conf.all.disable_ipv6: 0}}
+"""
+DISCOVERY = """
+title: Peers find each other
+nodes: 4
+compose: compose.yaml
+place: {one: node-2, two: node-3, three: node-4}
+timeline:
+  - {at: 0s, do: delay, delay: 20ms, planes: [data], for: 3s}
+  - {at: 0s, do: restart, container: two, new_container: true}
+  - {at: 1s, do: exec, container: two, command: [test, -e, /tmp/met], within: 60s}
+  - {at: 3s, do: exec, container: one, command: [test, "!", -e, /tmp/twice]}
+"""
+
+
+def test_peers_on_three_hosts_meet_by_multicast_and_broadcast(own, tmp_path):
+    shutil.copy(Path(__file__).with_name("group_peer.py"), tmp_path / "peer.py")
+    services = "".join(PEER.format(name=name) for name in ("one", "two", "three"))
+    (tmp_path / "compose.yaml").write_text(f"services:{services}")
+    (tmp_path / "scenario.yaml").write_text(DISCOVERY)
+    result = play(load(tmp_path / "scenario.yaml", projects=ComposeReader(read_model)), NAME)
     assert result.verdict, str(result.verdict)
