@@ -1,6 +1,6 @@
 # Three real OSPF routers in a triangle find the other way when a link goes down. Play it with
 #
-#     shoal play examples/routers/ospf.yaml
+#     shoal play examples/routers/ospf.yaml      # or on virtual time: shoal sim --guest examples/routers/ospf.yaml
 #
 # It uses the BIRD of your machine. Install it first:
 #

@@ -1,5 +1,6 @@
 """The links of real containers go down with their carrier: by a fault, and from either end of a veth."""
 
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -7,7 +8,9 @@ import pytest
 
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
+from tests.support.sources import ROOT
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
@@ -77,3 +80,12 @@ def test_the_veth_of_the_host_and_a_fault_each_hold_the_link_down(shell):
         "shows admin $name NO-CARRIER; carrier 0\n"
         "shoal chaos heal; soon carrier 1; soon shows admin $name LOWER_UP; soon pings"
     )
+
+
+def test_real_routers_find_another_way_long_before_their_dead_interval(guest_kernel, lab_home):
+    """The times of the example count here, on virtual time. test_live_scenarios.py plays it live."""
+    need_command("bird", "bird2")
+    command = [warm_shoal(), "sim", "--guest", str(ROOT / "examples/routers/ospf.yaml")]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "touched 1 link" in done.stdout + done.stderr
