@@ -125,8 +125,7 @@ class ConnectionTracker:
 
         Return None if the frame belongs to no connection, like ARP, an ICMP error or a later fragment.
         """
-        if frame[12:14] == vlan.TYPE:
-            frame = frame[4:_HEADERS_BYTES]
+        frame = vlan.without_tags(frame)
         head = ip.peek_ip_header_in_frame(frame)
         if head is None or not head.is_first:
             return None

@@ -48,9 +48,7 @@ def _corruptible_offsets(frame: bytes) -> range:
     learn a damaged source address, and cut off the container that really has that address. The addresses in
     ARP packets are spared too, because ARP has no checksum.
     """
-    payload_at = ethernet.HEADER_BYTES
-    if frame[payload_at - 2 : payload_at] == vlan.TYPE:
-        payload_at += vlan.TAG_BYTES
+    payload_at = ethernet.HEADER_BYTES + vlan.count_tag_bytes(frame)
     if len(frame) <= payload_at:
         return range(len(frame))
     if frame[payload_at - 2 : payload_at] == ethernet.ARP:

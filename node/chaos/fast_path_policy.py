@@ -7,6 +7,7 @@ Containers on the same network segment may use it, with these exceptions:
   The same goes for the link between two sites (node/sites).
 - While there is any observer, the switchboard applies every loss, so that the observer sees the drops.
 - Traffic on bridges and to other nodes may not use it while the host's kernel forwards (node/host_kernel).
+- A container may not use it while its bridge has last seen its MAC address at another port.
 - The host's NAT may not use it during a fault on published ports.
 - The kernel does not encrypt. On an encrypted overlay it connects only hosts that encrypt with the same key.
 
@@ -86,6 +87,7 @@ class FastPathPolicy:
         self._faults.listeners.append(self._on_faults_changed)
         self._of_containers.listeners.append(self.notify_listeners)
         self._board.observers.listeners.append(self.notify_listeners)
+        self._board.on_address_moved = self.notify_listeners
         self._board.encryption.listeners.append(self.notify_listeners)
 
     def _on_faults_changed(self) -> None:
@@ -206,7 +208,7 @@ class FastPathPolicy:
             name = self._cluster_wide_segment_name(segment)
             for port in segment.bridge.ports.values():
                 has_parent = port.macvlan is not None or port.ipvlan is not None
-                is_special = has_parent or port.detour is not None
+                is_special = has_parent or port.detour is not None or port.mac not in segment.bridge.static
                 if port.up and not is_special and port.name not in disturbed:
                     allowed.add_port(port, name, self._path_at_port(port))
             allowed.nodes[name] = [self.address]

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ..datapath.segment import Port
 from ..datapath.switchboard import ETHERNET_BYTES
-from ..wire import arp, discovery, ethernet, ip, ipv4
+from ..wire import arp, discovery, ethernet, ip, ipv4, vlan
 from .faults import Direction, IpProtocol, TrafficAttributes
 from .kinds import Plane
 from .places import (
@@ -156,8 +156,9 @@ def read_addresses_and_ports(frame: bytes) -> tuple[bytes, bytes, IpProtocol | N
     """Return the source and destination IP address of a frame, its protocol, and its TCP or UDP ports.
 
     Fragments after the first have no ports. A fault that filters by port still works for them, because
-    dropping the first fragment loses the whole packet.
+    dropping the first fragment loses the whole packet. VLAN tags hide nothing from a fault.
     """
+    frame = vlan.without_tags(frame)
     if frame[12:14] == ethernet.ARP:
         return frame[28:32], frame[38:42], None, ()
     if frame[12:14] == ethernet.IPV6:

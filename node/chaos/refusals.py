@@ -10,10 +10,10 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
 
     An open TCP connection ignores ICMP errors, so it gets a reset. Other traffic gets "port unreachable".
     """
-    if frame[12:14] == vlan.TYPE and frame[16:18] in ip.ETHERTYPES:
-        tagged = first_segment(frame)
-        answer = refusal(tagged[:12] + tagged[16:], only_tcp=only_tcp)
-        return None if answer is None else vlan.insert(answer, tagged[12:16])
+    if vlan.count_tag_bytes(frame):
+        tags, untagged = vlan.split(first_segment(frame))
+        answer = refusal(untagged, only_tcp=only_tcp)
+        return None if answer is None else vlan.insert(answer, tags)
     if len(frame) < ethernet.HEADER_BYTES or frame[0] & 1 or frame[12:14] not in ip.ETHERTYPES:
         return None
     try:
@@ -27,8 +27,7 @@ def refusal(frame: bytes, *, only_tcp: bool = False) -> bytes | None:
 
 def is_reset_or_icmp_error(frame: bytes) -> bool:
     """Return whether a frame carries a reset or an ICMP error."""
-    if frame[12:14] == vlan.TYPE:
-        frame = frame[vlan.TAG_BYTES :]
+    frame = vlan.without_tags(frame)
     head = ip.peek_ip_header_in_frame(frame)
     if head is None or not head.is_first:
         return False
@@ -44,8 +43,9 @@ def build_reset_for_receiver(frame: bytes) -> bytes | None:
 
     Return None if the frame is a SYN, or is not valid TCP.
     """
+    tags, frame = vlan.split(first_segment(frame))
     try:
-        packet = ip.parse(first_segment(frame)[ethernet.HEADER_BYTES :])
+        packet = ip.parse(frame[ethernet.HEADER_BYTES :])
         segment = tcp.parse(packet.payload, packet.source, packet.destination)
     except MalformedPacket:
         return None
@@ -53,7 +53,8 @@ def build_reset_for_receiver(frame: bytes) -> bytes | None:
         return None
     reset = tcp.Segment(segment.source_port, segment.destination_port, segment.sequence, 0, tcp.RST, 0)
     payload = reset.emit(packet.source, packet.destination)
-    return frame[:14] + ipv4.Packet(packet.source, packet.destination, ipv4.PROTOCOL_TCP, payload).emit()
+    answer = ipv4.Packet(packet.source, packet.destination, ipv4.PROTOCOL_TCP, payload)
+    return vlan.insert(frame[:14], tags) + answer.emit()
 
 
 def build_rejection(frame: bytes, packet: ipv4.Packet, segment: tcp.Segment | None) -> bytes | None:

@@ -13,7 +13,7 @@ from ..drivers.firewall import Firewall
 from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..stack.sandbox import Sandbox
 from ..stack.translation.flow import End, Flow, flow_in_icmp_error, flow_of
-from ..wire import discovery, ip
+from ..wire import discovery, ip, vlan
 from .faults import TrafficAttributes
 from .senders import FrameSenderTracker
 
@@ -67,7 +67,7 @@ class NatSenderTracker:
         Return None for a non-IP frame, for neighbour discovery, and for an IP fragment that arrives before
         its packet's first fragment.
         """
-        packet = ip.parse_frame(frame)  # the router drops a malformed one, and counts that
+        packet = ip.parse_frame(vlan.without_tags(frame))  # the router counts a malformed one as dropped
         if packet is None or (len(packet.source) != 4 and discovery.is_ipv6_discovery_frame(frame)):
             return None
         whole = packet.source, packet.destination, packet.protocol, packet.identification

@@ -20,6 +20,7 @@ class DropReason(StrEnum):
     NO_FORWARDING_ENTRY = "no_forwarding_entry"
     NO_SUCH_NEIGHBOR = "no_such_neighbor"
     NO_RECEIVER = "no_receiver"
+    LINK_LOCAL = "link_local"
     HAIRPIN = "hairpin"
     PORT_DOWN = "port_down"
     PORT_ISOLATED = "port_isolated"
@@ -107,6 +108,7 @@ SWITCHBOARD_DROPS: tuple[DropReason, ...] = (
     DropReason.NO_FORWARDING_ENTRY,
     DropReason.NO_SUCH_NEIGHBOR,
     DropReason.NO_RECEIVER,
+    DropReason.LINK_LOCAL,
     DropReason.HAIRPIN,
     DropReason.PORT_DOWN,
     DropReason.PORT_ISOLATED,
@@ -134,10 +136,11 @@ EXPLANATIONS: dict[DropReason, str] = {
     ),
     DropReason.ESP_DAMAGED: "an ESP packet is too short, or was changed on its way",
     DropReason.NO_KEY: "this host has no keys for encrypted networks",
-    DropReason.MALFORMED_FRAME: "a frame too short to have an Ethernet header, or a malformed ARP packet",
+    DropReason.MALFORMED_FRAME: "a frame that is too short or has an impossible source, or malformed ARP",
     DropReason.NO_FORWARDING_ENTRY: "the destination MAC address is unknown, and the segment does not flood",
     DropReason.NO_SUCH_NEIGHBOR: "an ARP request for an address that no endpoint has",
     DropReason.NO_RECEIVER: "a broadcast on a segment that has no other port",
+    DropReason.LINK_LOCAL: "a frame for a group that no bridge forwards, such as that of LLDP or LACP",
     DropReason.HAIRPIN: "it would have left through the port at which it arrived",
     DropReason.PORT_DOWN: "its port is unplugged, or its link is down",
     DropReason.PORT_ISOLATED: "its network forbids traffic between containers",
@@ -170,7 +173,7 @@ EXPLANATIONS: dict[DropReason, str] = {
     DropReason.SOCKET_QUEUE_FULL: "the socket's receive queue is full: the program does not read",
     DropReason.BACKLOG_FULL: "the listen backlog is full: the program accepts connections too slowly",
     DropReason.LOOPBACK_FULL: "too many packets at once from a sandbox to itself",
-    DropReason.UNKNOWN_PROTOCOL: "a protocol that the stack does not support",
+    DropReason.UNKNOWN_PROTOCOL: "a protocol or a VLAN that the stack of a host or a stub does not have",
     DropReason.MARTIAN: "a packet with an address that cannot come from there",
     DropReason.INTERFACE_REFUSED: "the interface of a real container refused it: it is full or down",
     DropReason.INTERFACE_OVERRUN: "a real container sent more at once than its host could read",

@@ -1,7 +1,7 @@
 """Caches the switchboard's decisions for unicast frames of overlays, as Open vSwitch's microflow cache does.
 
 For outgoing frames, IPv4 addresses and ports map to a tunnel endpoint and flow hash. For incoming frames, the
-VXLAN header and destination MAC address map to a local port.
+VXLAN header and the MAC addresses map to a local port.
 
 Only decisions based on static forwarding entries are cached, so nothing expires. The switchboard clears the
 cache when a bridge changes, and bypasses it during a container fault. The cache is empty while packets are
@@ -88,9 +88,11 @@ class FlowCache:
         vtep = self._cacheable_tunnel(segment)
         if vtep is None or frame[:6] != port.mac or port.ipvlan is not None:
             return
+        if vtep.is_foreign(frame[6:12]):
+            return  # the tunnel must learn from each frame
         if len(self.incoming) >= FLOWS_MAX:
             self.incoming.clear()
-        self.incoming[vtep.header + port.mac] = port
+        self.incoming[vtep.header + frame[:12]] = port
 
     def _cacheable_tunnel(self, segment: Segment) -> Vtep | None:
         """Return a network segment's tunnel endpoint if its forwarding decisions can be cached, else None.

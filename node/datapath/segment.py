@@ -42,6 +42,8 @@ class Port:
     """Its role on a macvlan parent; None if the host's interface has no macvlan containers."""
     ipvlan: IpvlanDemultiplexer[Port] | None = field(default=None, repr=False)
     """Set for an ipvlan container, and for its parent interface, whose hardware address it has."""
+    is_of_host: bool = False
+    """Whether it stands for an interface of the host itself, such as docker0."""
     up: bool = True
     segment: Segment | None = field(default=None, repr=False)
     """The segment that it is plugged into."""
@@ -80,7 +82,7 @@ class Bridge:
         """The ports by name, in the order in which they were plugged in."""
         self.addresses: MacAddressTable[Port] = MacAddressTable()
         self.static = self.addresses.static
-        """The ports' own addresses."""
+        """The ports' own addresses, except for those that have been seen at another port since."""
 
     def add_port(self, port: Port) -> None:
         """Add a port to the bridge, with a static forwarding entry for the port's MAC address."""
@@ -119,6 +121,7 @@ class Segment:
         "hairpin",
         "id",
         "inward",
+        "is_bridge",
         "name",
         "neighbors",
         "networks",
@@ -135,6 +138,8 @@ class Segment:
         self.bridge = Bridge()
         self.vtep = vtep
         self.channel = channel
+        self.is_bridge = channel is Channel.DATA
+        """Whether it is a Linux bridge, and not an interface with macvlan or ipvlan devices."""
         self.neighbors = NeighborTable()
         self.networks: dict[str, None] = {}
         """Names of networks whose traffic is on this segment, if they differ from the segment's name."""

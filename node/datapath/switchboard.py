@@ -21,7 +21,7 @@ from ..interfaces import Channel
 from ..wire import esp, ethernet, vlan
 from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import SuperFrame, segment_count, strip_outer_header
-from . import isolation
+from . import bridging, isolation
 from .counters import Counters
 from .drops import DropReason
 from .encryption import Encryption
@@ -56,6 +56,8 @@ class Switchboard:
         """The hook for container faults; None while there are none."""
         self.watch: Callable[[Port, bytes, bool], None] | None = None
         """Sees (port, frame, is_outgoing) of each frame at a port. Unlike an observer, it keeps caches on."""
+        self.on_address_moved: Callable[[], None] = lambda: None
+        """Called when a port's own MAC address has moved to another port, or back."""
         self.data_port = DATA_PORT
         """The UDP port of overlays that is in force."""
         self.encryption = encryption or Encryption()
@@ -153,8 +155,9 @@ class Switchboard:
                 for wire_frame in frame.split_into_frames():
                     self._forward_frame(port, wire_frame, now, treated)
                 return
-        elif not 0 <= len(frame) - ETHERNET_BYTES <= port.mtu:
-            reason = DropReason.MALFORMED_FRAME if len(frame) < ETHERNET_BYTES else DropReason.FRAME_TOO_BIG
+        elif not 0 <= len(frame) - ETHERNET_BYTES <= port.mtu and (
+            reason := bridging.check_length(frame, port)
+        ):
             self._drop(reason, segment, port.name, frame, now)
             return
         if (emit := self.observers.emit) is not None and not treated:
@@ -164,14 +167,14 @@ class Switchboard:
         if port.ipvlan is not None and _forward_ipvlan(self, segment, port, frame, now):
             return
         bridge = segment.bridge
-        source = frame[6:12]
-        if source not in bridge.static:
-            bridge.addresses.learn_source_mac(source, port, now)
-            self._flows.clear()
+        if bridge.static.get(frame[6:12]) is not port and not _learn_source(self, segment, port, frame, now):
+            return
         destination = frame[0:6]
         if destination[0] & 1:
             # Broadcast or multicast: answer ARP here if possible, and send the rest to all ports.
-            if frame[12:14] != ethernet.ARP or not _answer_arp(self, segment, port, frame, now):
+            if bridging.stays_on_link(destination):
+                _keep_on_link(self, segment, port, frame, now)
+            elif frame[12:14] != ethernet.ARP or not _answer_arp(self, segment, port, frame, now):
                 _flood(self, segment, port, frame, now)
             return
         out = bridge.addresses.find_destination(destination, now)
@@ -186,7 +189,7 @@ class Switchboard:
         if endpoint is not None:
             self._flows.add_outgoing(port, segment, frame, endpoint)
             self._send_through_tunnel(segment, vtep, endpoint, frame, now)
-        elif vtep.flood:
+        elif vtep.flood or vtep.is_foreign(destination):
             _flood(self, segment, port, frame, now)
         else:
             self._drop(DropReason.NO_FORWARDING_ENTRY, segment, port.name, frame, now)
@@ -223,7 +226,7 @@ class Switchboard:
             counters.received_bytes += size
             frame = datagram[8:]
             if (ports := self._flows.incoming) and self.intercept is None and channel is _DATA:
-                out = ports.get(datagram[:14])
+                out = ports.get(datagram[:20])
                 if out is not None and out.up and 0 <= size - _SHORTEST_DATAGRAM <= out.mtu:
                     counters.delivered += 1
                     if self.watch is not None:
@@ -280,7 +283,7 @@ class Switchboard:
                     self._deliver_to_port(segment, port, wire_frame, now, treated)
                 return
             count = frame.segments
-        elif len(frame) > port.mtu + ETHERNET_BYTES:
+        elif len(frame) > port.mtu + ETHERNET_BYTES and bridging.check_length(frame, port):
             self._drop(DropReason.FRAME_TOO_BIG, segment, port.name, frame, now)
             return
         if self.intercept is not None and not treated and self.intercept(port, frame, now, False):
@@ -309,7 +312,7 @@ def _deliver_from_tunnel(board: Switchboard, segment: Segment, source: str, fram
     if vtep.peers_only and source not in vtep.peers:
         board._drop(DropReason.NOT_A_PEER, segment, "", frame, now, (source, vtep.vni, segment.channel, 0))
         return
-    if vtep.learning:
+    if vtep.learning or (vtep.is_foreign(frame[6:12]) and source in vtep.peers):
         segment.learn_from_tunnel(frame[6:12], source, now)
     if not frame[0] & 1:
         out = segment.bridge.addresses.find_destination(frame[0:6], now)
@@ -317,7 +320,7 @@ def _deliver_from_tunnel(board: Switchboard, segment: Segment, source: str, fram
             board._flows.add_incoming(segment, frame, out)
             board._deliver_to_port(segment, out, frame, now)
             return
-        if not segment.is_flooding_overlay:
+        if not (segment.is_flooding_overlay or vtep.is_foreign(frame[0:6])):
             board._drop(DropReason.NO_FORWARDING_ENTRY, segment, "", frame, now)
             return
     outs = segment.bridge.ports_receiving_broadcasts()
@@ -388,6 +391,30 @@ def _answer_arp(board: Switchboard, segment: Segment, port: Port, frame: bytes, 
         emit(now, ObservationPoint("answer", segment.name, port.name), answer)
     board._deliver_to_port(segment, port, answer, now)
     return True
+
+
+def _learn_source(board: Switchboard, segment: Segment, port: Port, frame: bytes, now: float) -> bool:
+    """Learn a source address that is not known to be the port's own. Return False if the frame is dropped."""
+    source = frame[6:12]
+    if not segment.is_bridge:  # no frame of such a segment is in the flow cache
+        segment.bridge.addresses.learn_source_mac(source, port, now)
+        return True
+    if not bridging.is_valid_source(source):
+        board._drop(DropReason.MALFORMED_FRAME, segment, port.name, frame, now)
+        return False
+    if bridging.learn(segment.bridge, port, source, now):
+        board.on_address_moved()
+    board._flows.clear()
+    return True
+
+
+def _keep_on_link(board: Switchboard, segment: Segment, port: Port, frame: bytes, now: float) -> None:
+    """Drop a frame that no bridge forwards. No bridge lies between the macvlan devices of one interface."""
+    if not segment.is_bridge:
+        for out in isolation.ports_to_flood(segment, port, frame):
+            board.counters.copies += 1
+            _forward_between_ports(board, segment, port, out, frame, now)
+    board._drop(DropReason.LINK_LOCAL, segment, port.name, frame, now)
 
 
 def _forward_ipvlan(board: Switchboard, segment: Segment, port: Port, frame: bytes, now: float) -> bool:

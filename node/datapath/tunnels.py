@@ -1,7 +1,8 @@
 """Finds the network segment to which an arriving VXLAN datagram belongs.
 
 The key is the receiving socket (overlay or LAN) and the VNI. On the LAN, the VLAN tag counts too: a frame
-without a tag, or with tag 0, belongs to the segment "lan", and a frame with tag 10 to "lan.10".
+with tag 10 belongs to the segment "lan.10", if the host has that VLAN. All other frames belong to "lan",
+whose macvlan containers get them with their tags.
 """
 
 from collections.abc import Callable
@@ -11,6 +12,7 @@ from ..wire import vlan
 from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import SuperFrame
 from .drops import DropReason
+from .macvlan import MacvlanPortRole
 from .segment import Segment
 from .vtep import Vtep
 
@@ -59,13 +61,19 @@ def with_vlan_tag(frame: bytes, tag: bytes) -> bytes:
 
 
 def strip_vlan_tag_and_find_segment(trunk: Segment, frame: bytes) -> tuple[Segment, bytes] | DropReason:
-    """Strip a frame's VLAN tag. Return the VLAN's network segment and the frame, or a reason to drop it."""
+    """Return the segment of a tagged frame and the frame as it is there, or a reason to drop it."""
     assert trunk.vlans is not None, "tags mean something only where VLANs share the tunnel"
     try:
         number, untagged = vlan.remove(frame)
     except MalformedPacket:
         return DropReason.MALFORMED_FRAME
+    if number not in trunk.vlans and _has_macvlan_containers(trunk):
+        return trunk, frame
     if type(frame) is SuperFrame:
         untagged = frame.with_data(untagged, frame.layout.trailer)
     segment = trunk.vlans.get(number) if number else trunk
     return (segment, untagged) if segment is not None else DropReason.UNKNOWN_VLAN
+
+
+def _has_macvlan_containers(segment: Segment) -> bool:
+    return any(port.macvlan not in (None, MacvlanPortRole.PARENT) for port in segment.bridge.ports.values())

@@ -1,7 +1,8 @@
 """A VXLAN tunnel endpoint (RFC 7348): maps each remote MAC address to the node that has it.
 
 Docker's overlay knows every endpoint in advance. So the control plane writes static entries, and a frame for
-an unknown MAC address is dropped.
+an unknown MAC address is dropped. Only addresses that no endpoint has are learned, such as those behind a
+bridge in a container.
 
 The LAN between the hosts works like a switch: it floods such a frame to all peers, and learns from received
 frames. Only a datagram's source address is learned, because its source port is a hash of the inner flow.
@@ -9,6 +10,7 @@ frames. Only a datagram's source address is learned, because its source port is 
 
 import zlib
 
+from ..model.address import is_in_subnet, mac_from_ipv4
 from ..wire import ethernet, ip, vlan, vxlan
 from .address_table import MacAddressTable
 
@@ -47,11 +49,19 @@ class Vtep:
         """Hardware address -> tunnel endpoint."""
         self.static = self.addresses.static
         """The entries that the control plane writes."""
+        self.subnet: tuple[bytes, int] | None = None
+        """Of an overlay: the network and prefix length from which its endpoints' addresses are derived."""
         self.peers: dict[str, int] = {}
         """The reference count of each peer."""
         self.header = vxlan.header(vni)
         """The VXLAN header in front of every frame of the network."""
         self._flows: dict[bytes, int] = {}
+
+    def is_foreign(self, mac: bytes) -> bool:
+        """Return whether an overlay must learn where an address is, because no endpoint can have it."""
+        if mac in self.static or self.subnet is None:
+            return False
+        return mac != mac_from_ipv4(mac[2:]) or not is_in_subnet(mac[2:], *self.subnet)
 
     def add_peer(self, endpoint: str) -> None:
         """Add a peer node to the tunnel. Peers are reference-counted, so each call needs a remove_peer()."""

@@ -85,6 +85,7 @@ class HostNetworkHardware:
     ) -> Port:
         """Connect a new interface of the sandbox to a segment. Addresses are in CIDR notation, or ""."""
         port = Port(f"{sandbox.name}/{interface}", parse_mac(mac), sandbox.frame_receiver_for(interface), mtu)
+        port.is_of_host = sandbox is self.host
         transmit = self.switchboard.transmit
         made = sandbox.add_interface(interface, mac, mtu, lambda frame, now: transmit(port, frame, now), "")
         addresses = (address,) if isinstance(address, str) else address

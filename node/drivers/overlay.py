@@ -170,6 +170,7 @@ class OverlayDriver(Driver):
     def _create_subnet_bridge_and_tunnel(self, network: NetworkRecord, index: int) -> OverlaySubnetState:
         vtep = Vtep(network.vnis[index], flood=_floods(network), learning=_floods(network))
         vtep.learns_only_from_peers = _floods(network)  # else a dropped node would get its tunnel back
+        vtep.subnet = parse_cidr(network.subnets[index].subnet)
         vtep.is_encrypted = is_encrypted(network)
         for address in self._static_peers.get(network.name, ()):
             # Endpoints behind a static peer are not in the store, so flooding and learning must find them.

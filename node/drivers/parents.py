@@ -87,6 +87,7 @@ class ParentInterfaceManager:
             return ParentInterface(machine.lan, machine.lan_port)
         if name.startswith(DUMMY_PREFIXES):
             segment = Segment(name, name)
+            segment.is_bridge = False
             machine.switchboard.add_segment(segment)
             mac = machine.new_mac()
         else:

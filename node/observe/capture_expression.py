@@ -1,16 +1,17 @@
 """Parses packet filter expressions in a subset of tcpdump's language (pcap-filter(7)).
 
-A primitive is a protocol (arp, ip, ip6, icmp, icmp6, tcp, udp), `[tcp|udp] [src|dst] port NUMBER`, `[src|dst]
-host ADDRESS` or `[src|dst] net CIDR`. Primitives combine with `not`, `and`, `or` and parentheses. `and` and
-`or` have the same precedence, and associate from left to right.
+A primitive is a protocol (arp, ip, ip6, icmp, icmp6, tcp, udp, stp), `[tcp|udp] [src|dst] port NUMBER`,
+`[src|dst] host ADDRESS`, `[src|dst] net CIDR` or `vlan [ID]`. Primitives combine with `not`, `and`, `or` and
+parentheses. `and` and `or` have the same precedence, and associate from left to right. All primitives but
+`vlan` look behind a frame's tags.
 """
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ..model.address import is_in_subnet, parse_cidr, parse_ip
-from ..wire import arp, ethernet, ip, ipv4
+from ..wire import arp, ethernet, ip, ipv4, llc, vlan
 from ..wire.malformed import MalformedPacket
 
 WORDS_MAX = 100
@@ -29,11 +30,12 @@ class PacketSummary:
     """The fields of a packet that a capture filter tests: protocol, addresses as bytes, and any ports."""
 
     kind: str
-    """ "arp", "ip", "ip6", or "" for anything else."""
+    """ "arp", "ip", "ip6", "stp", or "" for anything else."""
     protocol: int = -1
     source: bytes = b""
     destination: bytes = b""
     ports: tuple[int, int] | None = None
+    vlans: tuple[int, ...] = ()
 
 
 Test = Callable[[PacketSummary], bool]
@@ -43,6 +45,14 @@ Resolve = Callable[[str], str]
 
 def summarize_frame(frame: bytes) -> PacketSummary:
     """Extract the protocol, addresses and ports that capture filters test; empty for a malformed frame."""
+    tags, frame = vlan.split(frame)
+    summary = _summarize_untagged(frame)
+    return replace(summary, vlans=tuple(vlan.numbers_of(tags))) if tags else summary
+
+
+def _summarize_untagged(frame: bytes) -> PacketSummary:
+    if frame[14:15] == bytes([llc.STP]) and ethernet.ethertype(frame) <= llc.LENGTH_MAX:
+        return PacketSummary("stp")
     if frame[12:14] == ethernet.ARP:
         try:
             asked = arp.parse(frame[ethernet.HEADER_BYTES :])
@@ -101,7 +111,9 @@ class _Parser:
         return self._parse_primitive()
 
     def _parse_primitive(self) -> Test:
-        protocol = self._accept_token("arp", "ip", "ip6", *_ICMP_IN, *_PROTOCOLS) or ""
+        if self._accept_token("vlan") is not None:
+            return self._parse_vlan()
+        protocol = self._accept_token("arp", "ip", "ip6", "stp", *_ICMP_IN, *_PROTOCOLS) or ""
         direction = self._accept_token("src", "dst") or ""
         kind = self._accept_token("host", "port", "net") or ("host" if direction else "")
         if not kind:
@@ -115,6 +127,14 @@ class _Parser:
             raise _syntax_error()
         test = self._address_or_port_predicate(kind, direction, self.words.pop(0))
         return _combine_predicates(_protocol_predicate(protocol), test, is_and=True) if protocol else test
+
+    def _parse_vlan(self) -> Test:
+        if not (self.words and re.fullmatch(r"[0-9]{1,9}", self.words[0])):
+            return lambda asked: bool(asked.vlans)
+        number = int(self.words.pop(0))
+        if number > vlan.NUMBER_MAX + 1:
+            raise ExpressionError(f"VLAN tag {number} greater than maximum {vlan.NUMBER_MAX + 1}")
+        return lambda asked: number in asked.vlans
 
     def _address_or_port_predicate(self, kind: str, direction: str, word: str) -> Test:
         if kind == "port":

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from ..datapath.counters import Counters
 from ..datapath.drops import DropReason
 from ..model.address import ZERO_MAC
-from ..wire import discovery, ethernet, icmp, ip, ipv4
+from ..wire import discovery, ethernet, icmp, ip, ipv4, vlan
 from ..wire.ipv4 import Packet
 from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import segment_count, strip_outer_header
@@ -151,6 +151,9 @@ class IpStack:
             self.counters.record_drop(DropReason.NOT_FOR_ME, segment_count(frame))
             return
         kind = frame[12:14]
+        if kind in vlan.TYPES and not any(vlan.numbers_of(vlan.split(frame)[0])):
+            frame = vlan.without_tags(frame)  # its tags carry only a priority
+            kind = frame[12:14]
         if kind == ethernet.IPV4:
             data = strip_outer_header(frame, ethernet.HEADER_BYTES)
             self._receive_ip(interface, data, now, bool(is_group_frame), ipv4.parse)

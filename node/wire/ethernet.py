@@ -13,7 +13,6 @@ from .malformed import MalformedPacket
 HEADER_BYTES = 14
 TYPE_IPV4 = 0x0800
 TYPE_ARP = 0x0806
-TYPE_VLAN = 0x8100
 TYPE_IPV6 = 0x86DD
 
 IPV4 = b"\x08\x00"

@@ -1,7 +1,7 @@
 """Formats frames as text, one line per header. Malformed packets are labelled as such."""
 
 from ..model.address import format_ip, format_ipv4, format_mac
-from . import arp, discovery, ethernet, icmp, ip, ipv4, ipv6, tcp, udp, vlan
+from . import arp, discovery, ethernet, icmp, ip, ipv4, ipv6, llc, tcp, udp, vlan
 from .malformed import MalformedPacket
 
 _UNREACHABLE = {
@@ -15,15 +15,17 @@ _UNREACHABLE = {
 
 def describe_layers(frame: bytes) -> list[str]:
     """Return one description per header of a frame, outermost first."""
+    tags, untagged = vlan.split(frame)
     try:
-        parsed = ethernet.parse(frame)
-        shown = [f"{format_mac(parsed.source)} > {format_mac(parsed.destination)}"]
-        if parsed.ethertype == ethernet.TYPE_VLAN:
-            number, untagged = vlan.remove(frame)
-            shown.append(f"VLAN {number}")
-            parsed = ethernet.parse(untagged)
+        parsed = ethernet.parse(untagged)
     except MalformedPacket as error:
         return [f"malformed: {error}"]
+    if untagged[12:14] in vlan.TYPES:
+        return [f"malformed: a tagged frame of {len(frame)} bytes is too short for its tag"]
+    shown = [f"{format_mac(parsed.source)} > {format_mac(parsed.destination)}"]
+    shown += (f"VLAN {number}" for number in vlan.numbers_of(tags))
+    if parsed.ethertype <= llc.LENGTH_MAX:
+        return [*shown, llc.describe(parsed.payload)]
     if parsed.ethertype == ethernet.TYPE_ARP:
         return [*shown, _describe_arp(parsed.payload)]
     if parsed.ethertype in (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6):

@@ -51,6 +51,11 @@ def split(frame: bytes) -> tuple[bytes, bytes]:
     return frame[_ADDRESSES_BYTES:end], frame[:_ADDRESSES_BYTES] + frame[end:]
 
 
+def numbers_of(tags: bytes) -> list[int]:
+    """Return the VLAN IDs of stacked tags, outermost first."""
+    return [int.from_bytes(tags[at + 2 : at + 4], "big") & 0x0FFF for at in range(0, len(tags), TAG_BYTES)]
+
+
 def without_tags(frame: bytes) -> bytes:
     """Return a frame as the interface of its innermost VLAN would get it."""
     return split(frame)[1] if frame[12:14] in TYPES else frame

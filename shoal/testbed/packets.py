@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable
 
 from shoal.node.datapath.hop import ObservedFrameHop
-from shoal.node.wire import ethernet, ip, ipv4, ipv6, show
+from shoal.node.wire import ethernet, ip, ipv4, ipv6, show, vlan
 from shoal.scenario.results.result import Line
 
 KEPT = 200
@@ -74,8 +74,9 @@ def _was_frame_received(steps: list[tuple[float, str, ObservedFrameHop]], number
 
 def describe_layers(frame: bytes) -> list[str]:
     """Describe the headers of a frame, also of one that was truncated to FRAME_BYTES."""
-    shown, packet = show.describe_layers(frame), frame[ethernet.HEADER_BYTES :]
-    head = ip.peek_ip_header_in_frame(frame)
+    tags, untagged = vlan.split(frame)
+    shown, packet = show.describe_layers(frame), untagged[ethernet.HEADER_BYTES :]
+    head = ip.peek_ip_header_in_frame(untagged)
     if len(frame) != FRAME_BYTES or head is None or head.total_bytes <= len(packet):
         return shown
     protocol = head.protocol if len(head.source) == 4 else ipv6.swap_icmp_and_icmpv6_protocol(head.protocol)
@@ -84,7 +85,8 @@ def describe_layers(frame: bytes) -> list[str]:
         source, destination, sequence = struct.unpack_from("!HHI", packet, head.payload_at)
         what = f"TCP {source} > {destination} seq {sequence}"
     addresses = show.describe_ip_header(head.source, head.destination, head.ttl)
-    return [shown[0], addresses, f"{what}, {head.total_bytes} bytes with headers"]
+    link_layer = shown[: 1 + len(tags) // vlan.TAG_BYTES]
+    return [*link_layer, addresses, f"{what}, {head.total_bytes} bytes with headers"]
 
 
 def describe_hop(hop: ObservedFrameHop, *, is_lost: bool = False) -> str:

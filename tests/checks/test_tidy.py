@@ -13,6 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 FILE_LINES_MAX = 400
 LONG_FILES = {
     "node/agent.py": "all parts of a node meet here, and nowhere else",
+    "node/datapath/switchboard.py": "every way of a frame through a node, which shares its queue and caches",
 }
 """The files that may be longer, and why. Add one rather than split a file that has one job."""
 

@@ -127,6 +127,8 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         try:
             if frame[12:14] == ethernet.ARP:
                 self._answer_arp(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
+            elif frame[12:14] != ethernet.IPV4:
+                self._counters.record_drop(DropReason.UNKNOWN_PROTOCOL)
             else:
                 self._link.send_through_emulated_stack(
                     ipv4.parse(strip_outer_header(frame, ethernet.HEADER_BYTES)), now

@@ -11,7 +11,7 @@ from shoal.node.model.address import format_mac
 from shoal.node.model.capture import CapturePoint, DecisionKind, FlowDecision
 from shoal.node.model.network import BALANCER_PREFIX, INGRESS_SANDBOX
 from shoal.node.stack.translation.flow import Flow, peek_flow
-from shoal.node.wire import arp, discovery, ethernet, icmp, ip, ipv4, tcp
+from shoal.node.wire import arp, discovery, ethernet, icmp, ip, ipv4, tcp, vlan
 
 HOST = "host"
 """The name of a host's own sandbox in captures."""
@@ -53,6 +53,7 @@ class PacketId(NamedTuple):
 
 def identify(frame: bytes) -> PacketId:
     """Read the identifying fields of a frame, which may be truncated or malformed."""
+    frame = vlan.without_tags(frame)
     data = frame[ethernet.HEADER_BYTES : _HEADERS_BYTES]
     if frame[12:14] == ethernet.ARP:
         role = Role.ASKS_NEIGHBOR if data[7:8] == bytes([arp.REQUEST]) else Role.TELLS_NEIGHBOR

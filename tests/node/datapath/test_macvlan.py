@@ -72,13 +72,11 @@ def test_what_arrives_goes_to_its_vlan_alone() -> None:
     host.delivered.clear()
     host.arrive(BROADCAST)
     host.arrive(tagged(0, BROADCAST, priority=5))
-    assert host.delivered == [("c1", BROADCAST)] * 2, "a tag with a priority only"
     host.arrive(tagged(20, BROADCAST))
+    as_sent = BROADCAST, tagged(0, BROADCAST, priority=5), tagged(20, BROADCAST)
+    assert host.delivered == [("c1", frame) for frame in as_sent], "the host has no interface for these tags"
     host.arrive(tagged(10, BROADCAST)[:17])
-    assert host.counters.drops == {
-        ("lan", DropReason.UNKNOWN_VLAN): 1,
-        ("lan", DropReason.MALFORMED_FRAME): 1,
-    }
+    assert host.counters.drops == {("lan", DropReason.MALFORMED_FRAME): 1}
     assert host.lawful()
 
 
