@@ -48,7 +48,8 @@ CONDITIONS = [
     "fast path",
     "delay",
     "one port",
-    *(pytest.param(name, marks=pytest.mark.release) for name in ("jitter", "host kernel")),
+    pytest.param("jitter", marks=pytest.mark.release),
+    "host kernel",
 ]
 """The kernel applies the plain delay to untagged IP. The last condition lasts as long as the cluster."""
 FRAMES = 120

@@ -42,13 +42,17 @@ class OtherFrames(FrameQueue):
             virtio_header = shift_offsets(virtio_header, vlan.TAG_BYTES)
         return self._numbers.get(interface, 0), virtio_header, frame
 
-    def send_tagged(self, interface: str, frame: bytes) -> None:
-        """Send a tagged frame that needs no offloads through an outer veth end. Raises OSError."""
+    def send_tagged(self, sender: socket.socket, interface: str, frame: bytes) -> None:
+        """Send a tagged frame that needs no offloads through an outer veth end. Raises OSError.
+
+        ``sender`` is another packet socket: this one would not get the frame back from a container's bridge,
+        because Linux shows no socket the outgoing frames that it has sent itself.
+        """
         try:
-            self.socket.sendmsg((NOTHING_LEFT, frame), (), 0, (interface, 0))
+            sender.sendmsg((NOTHING_LEFT, frame), (), 0, (interface, 0))
         except OSError as error:
             if error.errno != errno.EMSGSIZE or not self._is_diverted:
                 raise
             mark = _MARK.pack(diversion.RETURNING | self._numbers.get(interface, 0))
             ancillary = [(socket.SOL_SOCKET, socket.SO_MARK, mark)]
-            self.socket.sendmsg((NOTHING_LEFT, frame), ancillary, 0, (diversion.DEVICE, 0))
+            sender.sendmsg((NOTHING_LEFT, frame), ancillary, 0, (diversion.DEVICE, 0))

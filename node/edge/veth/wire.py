@@ -212,7 +212,7 @@ class VethFrameRelay:
         self._send_queued_frames()
         for segment in cut(frame):
             try:
-                self._others.send_tagged(name, segment)
+                self._others.send_tagged(self._arp.socket, name, segment)
             except OSError:
                 self._drop(DropReason.INTERFACE_REFUSED)
 
