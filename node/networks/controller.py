@@ -275,7 +275,8 @@ def _adapt_spec_for_swarm(spec: NetworkSpec, *, node_local: bool) -> tuple[Netwo
     if spec.subnets6 and not spec.enable_ipv6:
         warnings.append(NO_IPV6_SUBNETS)
         spec = msgspec.structs.replace(spec, subnets6=())
-    if any(subnet.auxiliary for subnet in spec.subnets):
+    stands_for_bridge = ALIAS_LABEL in spec.labels
+    if any(subnet.auxiliary for subnet in spec.subnets) and not stands_for_bridge:
         warnings.append(RESERVES_NOTHING)
         subnets = tuple(msgspec.structs.replace(subnet, auxiliary={}) for subnet in spec.subnets)
         spec = msgspec.structs.replace(spec, subnets=subnets)

@@ -84,8 +84,8 @@ class EngineClient:
         ``timeout_s`` overrides the client's default timeout, in real seconds. If the default timeout expires,
         the EngineApiError is late. ``receive`` gets the body of a success as it arrives, and the result none.
         """
-        content = None if body is None else json.dumps(body)
-        headers = {"Content-Type": "application/json"} if content else {}
+        content = body if body is None or isinstance(body, bytes) else json.dumps(body)
+        headers = {"Content-Type": "application/json"} if isinstance(content, str) else {}
         connection = http.client.HTTPConnection("localhost")
         reused, is_reusable = self._take_idle_connection(), False
         connection.sock = connected = reused or socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

@@ -293,6 +293,11 @@ def archive(name: str, path: str) -> Call[bytes]:
     return Call("GET", f"{path_of(name)}/archive?path={quote(path)}", bytes)
 
 
+def extract(name: str, tar: bytes) -> Call[None]:
+    """Extract a tar archive at the root of a container, as `docker cp` does."""
+    return Call("PUT", f"{path_of(name)}/archive?path=/", nothing, tar)
+
+
 def out_folder(name: str) -> Call[bytes]:
     """Read what a container has written to /out as a tar archive. Only Shoal's hosts have this call."""
     return Call("GET", f"{path_of(name)}/shoal-out", bytes)

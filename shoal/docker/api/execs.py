@@ -1,6 +1,6 @@
 """The calls of `docker exec`, and their sequence over any transport."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from http import HTTPStatus
 
 from shoal.docker.api import containers
@@ -33,10 +33,18 @@ class Exec(Document, frozen=True):
 
 
 def create(
-    container: str, command: Sequence[str], environment: Sequence[str] = (), *, stdin: bool = False
+    container: str,
+    command: Sequence[str],
+    environment: Sequence[str] = (),
+    *,
+    stdin: bool = False,
+    options: Mapping[str, object] | None = None,
 ) -> Call[CreatedExec]:
-    """Prepare a command in a container. ``environment`` has further variables, as NAME=VALUE."""
-    spec: dict[str, object] = {"Cmd": command}
+    """Prepare a command in a container. ``environment`` has further variables, as NAME=VALUE.
+
+    ``options`` has further fields of the request, such as User.
+    """
+    spec: dict[str, object] = {"Cmd": command, **(options or {})}
     if stdin:
         spec["AttachStdin"] = True
     spec |= {"AttachStdout": True, "AttachStderr": True}
@@ -55,7 +63,7 @@ def inspect(identity: str) -> Call[Exec]:
     return Call("GET", f"/exec/{identity}/json", json_as(Exec))
 
 
-async def execute(
+async def execute(  # noqa: PLR0913 - most are optional
     request: Request,
     container: str,
     command: Sequence[str],
@@ -63,6 +71,7 @@ async def execute(
     *,
     request_start: Request | None = None,
     output: CommandOutput | None = None,
+    options: Mapping[str, object] | None = None,
 ) -> Outcome:
     """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineApiError.
 
@@ -70,7 +79,7 @@ async def execute(
     If that request passes its stream to ``output``, the outcome has only the end of a long output.
     """
     try:
-        created = await _send(request, create(container, command, environment))
+        created = await _send(request, create(container, command, environment, options=options))
     except EngineApiError as error:
         reason = with_container_name(str(error), container)
         raise CommandNotStarted(reason, error.status, is_late=error.is_late) from None

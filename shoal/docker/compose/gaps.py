@@ -15,10 +15,9 @@ DEFAULT_PORTS = {"fluentd": "24224"}
 def gaps_of_project(project: ComposeProjectOnHosts) -> Iterator[Gap]:
     """Yield a gap for each such key."""
     services = project.services_in_dependency_order
-    if project.are_on_different_hosts(services):
-        for tie in same_host_requirements(project.model):
-            if tie.is_restriction:
-                yield Gap("dropped", f"{tie.cause}, and on several hosts {tie.effect}", tie.placement_advice)
+    for tie in same_host_requirements(project.model):
+        if tie.is_restriction and project.are_on_different_hosts(tie.services):
+            yield Gap("dropped", f"{tie.cause}, and on several hosts {tie.effect}", tie.placement_advice)
     for name, service in services.items():
         driver = unsupported_log_driver(service)
         for collector, other in services.items():

@@ -10,7 +10,7 @@ from shoal.docker.compose.names import Model, network_name, run_name
 from shoal.node.model.network import FLOOD_OPTION
 from shoal.node.networks.bootstrap import INGRESS, INGRESS_SUBNET
 from shoal.node.state.ipam import LOCAL_POOLS
-from shoal.scenario.schema.containers import ScenarioNetwork
+from shoal.scenario.schema.containers import ScenarioNetwork, ScenarioSubnet
 
 SPARE_INGRESS_SUBNETS = ("10.255.255.0/24", "198.18.0.0/24", "100.127.255.0/24")
 """The subnets to which `ingress` can move if the project uses its default subnet."""
@@ -35,7 +35,9 @@ def networks_in_creation_order(networks: Mapping[str, ScenarioNetwork]) -> dict[
     overlays = [network for network in networks.values() if network.driver == "overlay"]
 
     def is_free(subnet: str) -> bool:
-        return not any(subnets_overlap(subnet, network.subnet) for network in overlays)
+        return not any(
+            subnets_overlap(subnet, block.subnet) for network in overlays for block in network.subnets
+        )
 
     if is_free(INGRESS_SUBNET.subnet) or any(network.ingress for network in overlays):
         return ordered
@@ -45,7 +47,8 @@ def networks_in_creation_order(networks: Mapping[str, ScenarioNetwork]) -> dict[
 
 def subnets_of(model: Model) -> list[str]:
     """Return the IPv4 subnets that a project asks for."""
-    return [network.subnet for network in networks_of(model, ()).values() if network.subnet]
+    blocks = (block for network in networks_of(model, ()).values() for block in network.subnets)
+    return [block.subnet for block in blocks if block.subnet and ":" not in block.subnet]
 
 
 def address_pool_settings(model: Model) -> dict[str, str]:
@@ -94,6 +97,9 @@ def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> Scenar
     options = network.get("driver_opts", {})
     if driver == "bridge" and len(hosts) > 1:
         driver, options = "overlay", {FLOOD_OPTION: "true", **options}
+    reserved = dict(block.get("aux_addresses", {}))
+    for name, address in block6.get("aux_addresses", {}).items():
+        reserved[f"{name} (IPv6)" if name in reserved else name] = address
     ip_range, gateway = block.get("ip_range", ""), block.get("gateway", "")
     pool, fixed = parse_subnet(ip_range or block.get("subnet", "")), fixed_addresses(model, key)
     if driver == "overlay" and pool is not None:
@@ -101,9 +107,12 @@ def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> Scenar
         members = [service for service in model["services"].values() if key in service.get("networks", ())]
         needed = sum(map(deploy.replica_count, members)) - len(fixed) + len(hosts) + 1  # the last is `client`
         free = _largest_free_block(pool, fixed.values())
+        needed += sum(subnets_overlap(address, str(free)) for address in reserved.values())
         if free != pool and free.num_addresses > needed:
             starts_subnet = block.get("subnet", "").startswith(f"{pool[0]}/")
-            ip_range, gateway = str(free), gateway or str(pool[1] if starts_subnet else pool[0])
+            usable = map(str, pool.hosts() if starts_subnet else pool)
+            ip_range = str(free)
+            gateway = gateway or next(address for address in usable if address not in reserved.values())
     return ScenarioNetwork(
         driver=driver,
         alias=network_name(model, key),
@@ -115,9 +124,22 @@ def _to_scenario_network(model: Model, key: str, hosts: Sequence[str]) -> Scenar
         subnet6=block6.get("subnet", ""),
         range6=block6.get("ip_range", ""),
         gateway6=block6.get("gateway", ""),
+        aux_addresses=reserved,
+        further_subnets=tuple(map(_to_scenario_subnet, (*blocks4[1:], *blocks6[1:]))),
+        ipam_options=network.get("ipam", {}).get("options", {}),
+        labels={name: value.replace("$$", "$") for name, value in network.get("labels", {}).items()},
         internal=network.get("internal", False),
         options=options,
         on=() if driver == "overlay" else (*hosts,),
+    )
+
+
+def _to_scenario_subnet(block: Mapping[str, Any]) -> ScenarioSubnet:
+    return ScenarioSubnet(
+        subnet=block.get("subnet", ""),
+        range=block.get("ip_range", ""),
+        gateway=block.get("gateway", ""),
+        aux_addresses=block.get("aux_addresses", {}),
     )
 
 

@@ -32,6 +32,7 @@ NO_IPV6_ON_OVERLAYS = (
     "the network {} has enable_ipv6 and is an overlay, where IPv6 does not work, as in Docker: "
     "place all services on one host, or remove enable_ipv6"
 )
+DRIVERS = ("bridge", "overlay", "macvlan", "ipvlan")
 ANY_ADDRESS = "0.0.0.0"  # noqa: S104 - only compared
 
 
@@ -51,9 +52,7 @@ def project_problems(project: ComposeProjectOnHosts, scenario: Scenario) -> Iter
         yield ("compose",), reason
     for reason in (*_colocation_problems(project), *_port_clashes(project)):
         yield ("place" if project.place else "compose",), reason
-    for name, service in project.services_in_dependency_order.items():
-        if "dockerfile_inline" in service.get("build", ()):  # Compose would build the file Dockerfile
-            yield ("compose",), f"{name} has dockerfile_inline, which needs BuildKit: put it into a file"
+    for name in project.services_in_dependency_order:
         if name in scenario.containers:
             yield ("containers", name), "the project has a service of this name"
     yield from data_folders.service_data_folder_problems(project.services_in_dependency_order, project.data)
@@ -183,28 +182,48 @@ def _network_problems(project: ComposeProjectOnHosts, scenario: Scenario) -> Ite
     for key, network in by_key.items():
         if network.enable_ipv6 and network.driver == "overlay":
             yield NO_IPV6_ON_OVERLAYS.format(key)
-        if network.subnet:
-            subnet = Subnet(subnet=network.subnet, range=network.range, gateway=network.gateway)
-            try:
-                validate_network(NetworkSpec(name=key, driver="bridge", subnets=(subnet,)))
-            except NodeError as error:
-                yield f"the network {key} has an {' '.join(str(error).split())}"
+        if network.driver not in DRIVERS and run_name(key) not in scenario.networks:
+            yield (
+                f"the network {key} has the driver {network.driver}, and not {', '.join(DRIVERS)}. "
+                f"For a plugin, name it in the scenario: networks: {{{run_name(key)}: {{driver: ...}}}}"
+            )
+        subnets = tuple(
+            Subnet(
+                subnet=block.subnet, range=block.range, gateway=block.gateway, auxiliary=block.aux_addresses
+            )
+            for block in network.subnets
+        )
+        try:
+            validate_network(NetworkSpec(name=key, driver="bridge", subnets=subnets))
+        except NodeError as error:
+            yield f"the network {key} has an {' '.join(str(error).split())}"
+        if network.driver == "bridge" and network.further_subnets:
+            yield f"the network {key} has several subnets under ipam.config, but a bridge takes only one"
+        if not (network.enable_ipv4 or network.enable_ipv6 or network.driver in ("macvlan", "ipvlan")):
+            yield f"the network {key} turns enable_ipv4 off, and so needs enable_ipv6"
         yield from _address_problems(project, key, network)
-    for (key, network), (other_key, other) in itertools.combinations(by_key.items(), 2):
-        if subnets_overlap(network.range or network.subnet, other.range or other.subnet):
-            yield f"the subnets of the networks {key} and {other_key} overlap: change one"
+    blocks = [
+        (key, block.range or block.subnet) for key, network in by_key.items() for block in network.subnets
+    ]
+    for (key, block), (other_key, other) in itertools.combinations(blocks, 2):
+        if subnets_overlap(block, other):
+            owners = f"network {key}" if key == other_key else f"networks {key} and {other_key}"
+            yield f"the subnets of the {owners} overlap: change one"
 
 
 def _address_problems(project: ComposeProjectOnHosts, key: str, network: ScenarioNetwork) -> Iterator[str]:
     fixed, lasting = fixed_addresses(project.model, key), _long_running_services(project)
+    reserved = {address: name for block in network.subnets for name, address in block.aux_addresses.items()}
     owners: dict[str, str] = {}
     for service, address in fixed.items():
         for name in project.containers_of(service):
-            if not subnets_overlap(address, network.subnet):
+            if not any(subnets_overlap(address, block.subnet) for block in network.subnets):
                 yield (
                     f"{name} has the address {address}, which is in no subnet of the network {key}: give it "
                     f"one under ipam, or in the scenario with networks: {{{run_name(key)}: {{subnet: ...}}}}"
                 )
+            elif address in reserved:
+                yield f"{name} has the address {address}, which is in aux_addresses: {reserved[address]}"
             elif service in lasting and (owner := owners.setdefault(address, name)) != name:
                 yield f"{owner} and {name} both have the address {address}: change or remove ipv4_address"
     members = [
@@ -213,8 +232,10 @@ def _address_problems(project: ComposeProjectOnHosts, key: str, network: Scenari
     members += [] if CLIENT in project.services_in_dependency_order else [CLIENT]
     hosts = [host for name in members for host in project.hosts_of(name)]
     needed = len(hosts) + (len({*hosts}) if network.driver == "overlay" else 0)
-    if (block := parse_subnet(network.subnet)) and block.num_addresses - UNUSABLE_ADDRESSES < needed:
+    blocks = [*filter(None, (parse_subnet(block.subnet) for block in network.subnets))]
+    needed += sum(":" not in address for address in reserved)
+    if blocks and sum(block.num_addresses - UNUSABLE_ADDRESSES for block in blocks) < needed:
         yield (
             f"the network {key} needs {needed} addresses, with those of `client` and of an overlay's hosts, "
-            f"but {block} has fewer: use a larger subnet, or fewer hosts"
+            f"but {' with '.join(map(str, blocks))} has fewer: use a larger subnet, or fewer hosts"
         )

@@ -109,12 +109,13 @@ class ContainerReplacer:
         await self._docker.change_state(name, "start")
 
 
-async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: TrackedContainer) -> None:
+async def recreate_with_empty_volumes(testbed: Testbed, docker: DockerClient, name: str) -> None:
     """Remove a container and its private volumes, and start a new container with the same settings.
 
     Raises EngineApiError, also if a mount in a data folder cannot be emptied, such as a bind mount. If the
     container has no declared data folders, every writable mount is assumed to hold data.
     """
+    placed = docker.containers[name]
     node = placed.node
     whole = await api.send(testbed, node, api.containers.inspect(name).whole())
     volumes = await _private_volumes(testbed, name, placed, typed(whole, Container))
@@ -125,7 +126,7 @@ async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: Track
         if PROJECT_LABEL in (volume.labels or {}):  # the others were anonymous
             await api.send(testbed, node, api.volumes.create(volume.name, volume.labels))
     await api.send(testbed, node, api.containers.create(create_request_body(whole), name))
-    await api.send(testbed, node, api.containers.start(name))
+    await docker.change_state(name, "start")
     placed.expected = placed.spec.restart in ("always", "unless-stopped")
 
 

@@ -1,17 +1,28 @@
 """Finds the settings in a Compose project that work only if certain services run on the same host."""
 
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from shoal.docker.compose.deploy import Service
 from shoal.docker.compose.names import Model, find_replica
+from shoal.docker.compose.volumes import named_volumes
 from shoal.node.containers.host_paths import emulated_host_path
 from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.mount import DATA_LABEL, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET
 
 NAMESPACE_KEYS = ("network_mode", "pid", "ipc")
-_ICC = "com.docker.network.bridge.enable_icc"
+_BRIDGE = "com.docker.network.bridge."
+_OTHER_GATEWAY = "DefaultGatewayIPv4"
+_BRIDGE_DEFAULTS = {
+    "enable_icc": ("true", "1"),
+    "enable_ip_masquerade": ("true", "1"),
+    "gateway_mode_ipv4": ("nat",),
+    "host_binding_ipv4": ("0.0.0.0",),  # noqa: S104 - only compared
+    "inhibit_ipv4": ("false", "0"),
+}
+"""The options of a bridge that an overlay lacks, each with the values that change nothing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +54,7 @@ def same_host_requirements(model: Model) -> Iterator[SameHostRequirement]:
         yield from _requirements_from_host_access(model, name)
         yield from _requirements_from_data_label(model, name)
     yield from _requirements_from_networks(model)
+    yield from _requirements_from_volumes(model)
 
 
 def same_host_dependencies(model: Model, name: str) -> Iterator[tuple[str, str]]:
@@ -141,14 +153,34 @@ def _requirements_from_networks(model: Model) -> Iterator[SameHostRequirement]:
             yield SameHostRequirement(
                 tuple(services), f"the network {key} has enable_ipv6", needs_bridges=True
             )
-        elif str(network.get("driver_opts", {}).get(_ICC)).lower() in ("false", "0"):
-            yield SameHostRequirement(
-                tuple(services),
-                f"the network {key} turns enable_icc off",
-                "that has no effect",
-                needs_bridges=True,
-                is_restriction=True,
-            )
+        elif driver == "bridge":
+            for change in _settings_of_bridges(network):
+                yield SameHostRequirement(
+                    tuple(services),
+                    f"the network {key} {change}",
+                    "that has no effect",
+                    needs_bridges=True,
+                    is_restriction=True,
+                )
+
+
+def _settings_of_bridges(network: Mapping[str, Any]) -> Iterator[str]:
+    """Yield what a network does that only a bridge can."""
+    options, blocks = network.get("driver_opts", {}), network.get("ipam", {}).get("config") or ()
+    if any(_OTHER_GATEWAY in block.get("aux_addresses", ()) for block in blocks):
+        yield f"has {_OTHER_GATEWAY} in aux_addresses"
+    for name, defaults in _BRIDGE_DEFAULTS.items():
+        value = str(options.get(_BRIDGE + name, defaults[0])).lower()
+        if value not in defaults:
+            yield f"turns {name} off" if value in ("false", "0") else f"sets {name}"
+
+
+def _requirements_from_volumes(model: Model) -> Iterator[SameHostRequirement]:
+    for key, volume in model.get("volumes", {}).items():
+        users = tuple(name for name, service in model["services"].items() if key in named_volumes(service))
+        if volume.get("driver_opts", {}).get("type") == "tmpfs" and len(users) > 1:
+            cause, effect = f"the volume {key} has driver_opts for a tmpfs", "it is a folder without a size"
+            yield SameHostRequirement(users, cause, effect, is_restriction=True)
 
 
 def _host_mounts(service: Service) -> dict[str, str]:

@@ -1,6 +1,7 @@
 """Manages a scenario's networks and containers through the Engine API, on a live or simulated cluster."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from http import HTTPStatus
 from typing import Any, Literal
 
@@ -24,6 +25,17 @@ async def _do_nothing(_container: str) -> None:
     pass
 
 
+class ContainerHooks:
+    """What must happen beside the calls for a container. Only the services of Compose projects have any."""
+
+    def around(self, name: str, verb: Verb) -> AbstractAsyncContextManager[None]:
+        """Return the context in which a lifecycle operation is sent. It raises EngineApiError."""
+        return nullcontext()
+
+    async def copy_files(self, name: str) -> None:
+        """Give a new container the files that the one which it replaces got before its start."""
+
+
 class DockerClient(ContainerCommandRunner):
     """Sends the requests of the docker CLI, and tracks where each container is and whether it should run.
 
@@ -44,6 +56,7 @@ class DockerClient(ContainerCommandRunner):
         """Whether new containers get the folder /out."""
         self.before_removal: Callable[[str], Awaitable[None]] = _do_nothing
         """Gets the name of each container that is about to be removed with its files."""
+        self.hooks = ContainerHooks()
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 
@@ -68,8 +81,9 @@ class DockerClient(ContainerCommandRunner):
     async def create_network(self, node: str, name: str, spec: ScenarioNetwork) -> None:
         """Create a network on a node, as `docker network create` does."""
         blocks = [
-            {"Subnet": spec.subnet, "IPRange": spec.range, "Gateway": spec.gateway},
-            {"Subnet": spec.subnet6, "IPRange": spec.range6, "Gateway": spec.gateway6},
+            {"Subnet": block.subnet, "IPRange": block.range, "Gateway": block.gateway}
+            | ({"AuxiliaryAddresses": block.aux_addresses} if block.aux_addresses else {})
+            for block in spec.subnets
         ]
         body: dict[str, Any] = {
             "Name": name,
@@ -78,15 +92,17 @@ class DockerClient(ContainerCommandRunner):
             "Ingress": spec.ingress,
             "Internal": spec.internal,
             "Options": spec.options,
-            "IPAM": {"Config": [block for block in blocks if any(block.values())]},
+            "IPAM": {"Config": blocks},
         }
-        if spec.alias:
-            body["Labels"] = {ALIAS_LABEL: spec.alias}
+        # A swarm reserves auxiliary addresses only in a network with this label.
+        alias = spec.alias or (name if any(block.aux_addresses for block in spec.subnets) else "")
+        if labels := spec.labels | ({ALIAS_LABEL: alias} if alias else {}):
+            body["Labels"] = labels
         if spec.ipam_options:
             body["IPAM"]["Options"] = spec.ipam_options
         if not spec.enable_ipv4:  # a field would override the driver option of the same meaning
             body["EnableIPv4"] = False
-        if spec.enable_ipv6 or any(blocks[1].values()):
+        if spec.enable_ipv6 or spec.subnet6 or spec.range6 or spec.gateway6:
             body["EnableIPv6"] = True
         await api.send(self._testbed, node, api.networks.create(body))
 
@@ -135,14 +151,17 @@ class DockerClient(ContainerCommandRunner):
         """Send a request such as start, stop or kill for a container, and track whether it should now run."""
         placed = self.containers[name]
         was_expected = placed.expected
-        if verb != "unpause":
-            placed.expected = verb not in ("kill", "stop")
+        if verb in ("kill", "stop"):
+            placed.expected = False
         grace_s = None
         # The call names a container's own grace period, so that the transport waits long enough.
         if verb == "stop" and (shown := await self.try_inspect(name)):
             grace_s = shown.config.stop_timeout
         try:
-            await self.send_to_host_of(name, lifecycle_call(name, verb, grace_s))
+            async with self.hooks.around(name, verb):
+                if verb not in ("kill", "stop", "unpause"):
+                    placed.expected = True
+                await self.send_to_host_of(name, lifecycle_call(name, verb, grace_s))
         except EngineApiError:
             if verb not in ("stop", "unpause"):
                 placed.expected = was_expected

@@ -237,7 +237,7 @@ class LifecycleStepExecutor:
             placed = self._docker.containers[name]
             if placed.service:
                 await self._docker.before_removal(name)
-                await recreate_with_empty_volumes(self._testbed, name, placed)
+                await recreate_with_empty_volumes(self._testbed, self._docker, name)
             else:
                 await self._docker.recreate_container(name)
         elif isinstance(step, model.RestartStep) and step.new_container:

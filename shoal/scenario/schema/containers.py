@@ -15,6 +15,19 @@ def normalize_folder_paths(folders: Folders) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(posixpath.normpath, given)))
 
 
+class ScenarioSubnet(Struct, frozen=True, kw_only=True):
+    """A further subnet of a network."""
+
+    subnet: str
+    """Its `--subnet`, `--ip-range` and `--gateway`."""
+    range: str = ""
+    """Its `--subnet`, `--ip-range` and `--gateway`."""
+    gateway: str = ""
+    """Its `--subnet`, `--ip-range` and `--gateway`."""
+    aux_addresses: dict[str, str] = {}
+    """Its addresses that no container gets, each with a name (`--aux-address`)."""
+
+
 class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """A network, as `docker network create` makes it."""
 
@@ -37,6 +50,10 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """The IPv6 `--subnet`, `--ip-range` and `--gateway`."""
     gateway6: str = ""
     """The IPv6 `--subnet`, `--ip-range` and `--gateway`."""
+    aux_addresses: dict[str, str] = {}
+    """The addresses of `subnet` and `subnet6` that no container gets, each with a name (`--aux-address`)."""
+    further_subnets: tuple[ScenarioSubnet, ...] = ()
+    """More subnets, which the network uses when the first is full, or for a container's fixed address."""
     internal: bool = False
     """Isolates the network (`--internal`)."""
     ingress: bool = False
@@ -45,10 +62,23 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """The driver's options (`--opt`)."""
     ipam_options: dict[str, str] = {}
     """The options of address management (`--ipam-opt`)."""
+    labels: dict[str, str] = {}
+    """The labels (`--label`)."""
     on: tuple[str, ...] = ()
     """The hosts that each get a copy of a local network, such as a bridge; by default all."""
     alias: str = ""
     """A second name for DNS and docker commands, which reverse lookups return."""
+
+    @property
+    def subnets(self) -> list[ScenarioSubnet]:
+        """All subnets of which anything is given."""
+        aux6 = {name: address for name, address in self.aux_addresses.items() if ":" in address}
+        aux4 = {name: address for name, address in self.aux_addresses.items() if name not in aux6}
+        first = (
+            ScenarioSubnet(subnet=self.subnet, range=self.range, gateway=self.gateway, aux_addresses=aux4),
+            ScenarioSubnet(subnet=self.subnet6, range=self.range6, gateway=self.gateway6, aux_addresses=aux6),
+        )
+        return [*(block for block in first if block != ScenarioSubnet(subnet="")), *self.further_subnets]
 
 
 class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):

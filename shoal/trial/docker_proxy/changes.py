@@ -22,6 +22,7 @@ from typing import Any
 from shoal.docker import api
 from shoal.docker.api.call import typed
 from shoal.docker.api.containers import Container
+from shoal.docker.api.errors import EngineApiError
 from shoal.docker.api.forwarding import json_of, request_for
 from shoal.docker.compose.placed import without_keys
 from shoal.docker.compose.replacement import create_request_body
@@ -177,6 +178,10 @@ class ProjectChanger:
         finally:
             for name, body in bodies.items():
                 await self._send(name, request_for(api.containers.create(body, name)))
+                try:
+                    await self._state.settings.copy_files(name)
+                except EngineApiError as error:
+                    raise Failed(str(error)) from None
 
     async def _stop(self, container: str, request: Request) -> None:
         began = time.monotonic()

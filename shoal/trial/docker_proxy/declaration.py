@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from shoal.docker.compose import deploy
+from shoal.docker.compose.hooks import without_inherited_keys
 from shoal.docker.compose.idle import ALL_PROFILES, with_services_enabled
 from shoal.docker.compose.names import PROJECT_LABEL, SERVICE_LABEL, Model
 from shoal.docker.compose.placed import without_keys
@@ -19,6 +20,7 @@ from shoal.docker.compose.program import secrets
 from shoal.docker.compose.program.builds import with_prebuilt_images
 from shoal.docker.compose.program.project_files import compose_command, run_command
 from shoal.docker.compose.program.refusals import describe_unsupported_keys
+from shoal.docker.compose.program.variable_files import with_values_of_variables
 from shoal.docker.deployment.commands import last_line
 from shoal.system.masking.known import known_secrets
 from shoal.testbed.interface import Unsupported
@@ -186,7 +188,7 @@ def _read_declared(files: tuple[Path, ...], labels: Mapping[str, str], client: i
         raise Unsupported(f"Compose cannot read it: {known_secrets.mask_text(last_line(done.stderr))}")
     model = json.loads(done.stdout)
     secrets.learn_project_secrets(files, model, {}, lambda _: None)
-    return with_prebuilt_images(model)
+    return with_values_of_variables(with_prebuilt_images(without_inherited_keys(model)), files, variables)
 
 
 def _with_services(whole: Model, names: list[str], left_out: frozenset[str]) -> Model:

@@ -5,7 +5,7 @@ import math
 import os
 import time
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -15,6 +15,7 @@ from shoal.docker import api
 from shoal.docker.api.forwarding import Hosts
 from shoal.docker.compose.names import PROJECT_LABEL
 from shoal.docker.compose.project import DeployableComposeProject
+from shoal.docker.deployment.tracker import ContainerHooks
 from shoal.engines.live.compose.private_copies import PrivateCopies
 from shoal.engines.live.compose.runner import COMPLETED
 from shoal.node import errors
@@ -57,6 +58,8 @@ class EngineSettings:
     """Returns a context in which reading the user's files does not count as a look at a service's results."""
     is_held_down: Callable[[str], bool] = lambda _: False
     """Returns whether a fault keeps a container of the project, or its host, down or frozen."""
+    copy_files: Callable[[str], Awaitable[None]] = ContainerHooks().copy_files
+    """Gives a container that has been replaced its secrets and configs again. Raises EngineApiError."""
     find_written_mount: Callable[[float], str] = lambda _: ""
     """Names a mount of a service that has changed since a time (Unix seconds); "" if none has. It blocks."""
     have_tests_called: Callable[[float], bool] = lambda _: False

@@ -108,6 +108,7 @@ class Deployment:
             record_gap=stage.run.testbed.gaps().record,
             ignoring_reads=self.sync.ignoring_reads,
             is_held_down=stops.is_held_down,
+            copy_files=lambda name: stage.run.docker.hooks.copy_files(name),  # noqa: PLW0108 - a renewal replaces them
             find_written_mount=lambda since: next(describe_changed_binds(binds_of(self.project), since), ""),
             have_tests_called=stops.have_tests_called,
             project=self.project,

@@ -56,7 +56,9 @@ def scenario_for_compose_project(model: Model, files: Sequence[Path], hosts_max:
     for key, written in model.get("networks", {}).items():
         network = networks.get(f"{NAME}_{key}")
         if network is not None and network.driver == "overlay" and written.get("driver") != "overlay":
-            like_bridges[f"{NAME}_{key}"] = replace(network, ipam_options={SERIAL_OPTION: "false"})
+            like_bridges[f"{NAME}_{key}"] = replace(
+                network, ipam_options={SERIAL_OPTION: "false", **network.ipam_options}
+            )
     return replace(scenario, networks=like_bridges)
 
 

@@ -116,11 +116,11 @@ def test_compose_gets_the_env_file_in_utf_8(machine, encoding):
         f"""#!/bin/sh
         [ "$1" = version ] && echo '{NEW}' && exit
         if [ "$1" = --env-file ]; then . "$2"; else . ./.env; fi
-        echo '{{"services": {{}}, "owner": "'$OWNER'"}}'
+        echo '{{"services": {{}}, "x-owner": "'$OWNER'"}}'
         """
     )
     Path(".env").write_text("OWNER=Jürgen\n", encoding)
-    assert reading.read_model(Path("compose.yaml"))["owner"] == "Jürgen"
+    assert reading.read_model(Path("compose.yaml"))["x-owner"] == "Jürgen"
     Path(".env").write_text("OWNER=Дмитрий\n", "cp1251")
     with pytest.raises(Unsupported, match=r"\.env: it is neither UTF-8 nor Windows-1252"):
         reading.read_model(Path("compose.yaml"))

@@ -67,11 +67,6 @@ def test_a_link_with_two_meanings_is_refused() -> None:
     assert problems(shop) == ['"db" means both a and b: give the link another name']
 
 
-def test_an_inline_dockerfile_is_refused() -> None:
-    shop = project({}, web={"build": {"dockerfile_inline": "FROM a"}})
-    assert problems(shop) == ["web has dockerfile_inline, which needs BuildKit: put it into a file"]
-
-
 def placement(*constraints: str, **more: Any) -> dict[str, Any]:
     return {"deploy": {"replicas": 2, "placement": {"constraints": list(constraints), **more}}}
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from shoal.docker.compose.names import Model
 from shoal.docker.compose.placed import without_keys
+from shoal.docker.compose.program.keys import NEED_BUILDKIT
 from shoal.docker.compose.program.project_files import read_dockerfile
 from shoal.node.builder.dockerfile import FLAGS_NOT_OFFERED, UnsupportedSyntax, parse
 from shoal.node.builder.mounts import UnsupportedMount
@@ -14,8 +15,6 @@ from shoal.node.builder.stages import Stage, referenced_stages_and_images, split
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.image import go_architecture
 
-NEED_BUILDKIT = ("secrets", "additional_contexts", "ssh", "privileged")
-"""The keys under `build` that Compose refuses for the classic builder."""
 NOT_BUILT = "x-shoal-needs-buildkit"
 """The key that replaces a `build` which hosts cannot run. Its value names the feature."""
 
@@ -31,7 +30,7 @@ class BuildNeeds:
 
 def needs_of_build(build: Mapping[str, Any]) -> BuildNeeds:
     """Return what a build needs. An invalid Dockerfile needs nothing: the build reports its mistake."""
-    if key := next(filter(build.get, (*NEED_BUILDKIT, "dockerfile_inline")), ""):
+    if key := next(filter(build.get, NEED_BUILDKIT), ""):
         return BuildNeeds(buildkit_feature=f"build.{key}")
     arguments = {name: value for name, value in build.get("args", {}).items() if value is not None}
     try:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from shoal.docker.compose.hooks import without_inherited_keys
 from shoal.docker.compose.idle import ALL_PROFILES
 from shoal.docker.compose.program import compose_binary, secrets
 from shoal.docker.compose.program.builds import with_prebuilt_images
@@ -19,6 +20,7 @@ from shoal.docker.compose.program.project_files import (
     run_compose_config,
 )
 from shoal.docker.compose.program.refusals import describe_unsupported_keys
+from shoal.docker.compose.program.variable_files import describe_unset_variables, with_values_of_variables
 from shoal.docker.compose.program.warnings import (
     parse_compose_warnings,
 )
@@ -82,9 +84,12 @@ def read_model(
     # Tests on this machine may use the secrets of a service that does not start.
     whole = secrets.read_all_profiles(paths, variables or {}, warn) or model
     secrets.learn_project_secrets(paths, whole, variables or {}, warn)
-    model, whole = with_prebuilt_images(model), with_prebuilt_images(whole)
+    model, whole = (with_prebuilt_images(without_inherited_keys(one)) for one in (model, whole))
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
+    model, whole = (with_values_of_variables(one, paths, variables or {}) for one in (model, whole))
+    if reason := next(describe_unset_variables(model), None):
+        raise Unsupported(f"{named}: {reason}")
     return model if whole == model else {**model, ALL_PROFILES: whole}
 
 

@@ -1,13 +1,15 @@
 """Finds the settings of a Compose project that emulated hosts would reject, using the hosts' validation."""
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from shoal.docker.compose import deploy
+from shoal.docker.compose.hooks import copied_files
 from shoal.docker.compose.names import Model, run_name
-from shoal.docker.compose.program.builds import NEED_BUILDKIT
+from shoal.docker.compose.program.keys import REMOVE, describe_refused_keys
+from shoal.docker.compose.program.values import describe_wrong_values
+from shoal.docker.compose.ties import has_needless_host_ipc
 from shoal.docker.compose.volumes import named_volumes
 from shoal.node.containers import log_drivers
 from shoal.node.containers.host_paths import is_emulated_host_path
@@ -17,39 +19,67 @@ from shoal.node.edge.oci.bind_sources import BindMountChecker
 from shoal.node.edge.oci.settings import DEVICES
 from shoal.node.errors import NodeError
 from shoal.node.model.mount import MountPoint, VolumeSpec
+from shoal.node.model.network import DEFAULT_IPAM
 from shoal.system.machine.cache import cache_folder
 
 RUNTIMES = (*ENGINE_RUNTIMES, "crun", "simulated")
+MOUNT_TYPES = ("bind", "volume", "tmpfs")
+SHARED_IPC = ("host", "service:", "container:")
 
 
 def describe_unsupported_keys(model: Model) -> Iterator[str]:
-    """Yield a message for each Compose setting, or missing file, that would keep a service from starting."""
-    for name, service in model["services"].items():
-        if deploy.replica_count(service):
-            reasons = (
-                *_describe_build_problems(service.get("build", {})),
-                *_describe_host_problems(service),
-                *_describe_mount_problems(model, service),
-            )
-            yield from (f"{name} {reason}" for reason in reasons)
+    """Yield a message for each refused key, and for each value or missing file that prevents a start."""
+    started = {name: service for name, service in model["services"].items() if deploy.replica_count(service)}
+    used = {
+        kind: {
+            entry["source"]: model[kind][entry["source"]]
+            for one in started.values()
+            for entry in one.get(kind, ())
+        }
+        for kind in ("secrets", "configs")
+    }
+    yield from describe_refused_keys({**model, **used, "services": started})
+    for key, network in model.get("networks", {}).items():
+        if (driver := network.get("ipam", {}).get("driver") or DEFAULT_IPAM) != DEFAULT_IPAM:
+            yield f"the network {key} has the ipam.driver {driver}, which emulated hosts lack: {REMOVE}"
+    for name, service in started.items():
+        reasons = (
+            *_describe_build_problems(service),
+            *_describe_host_problems(service),
+            *describe_wrong_values(service),
+            *_describe_mount_problems(model, service),
+            *_describe_copied_file_problems(model, service),
+        )
+        yield from (f"{name} {reason}" for reason in reasons)
+        if service.get("ipc", "").startswith(SHARED_IPC) and not has_needless_host_ipc(model, name):
+            yield f"{name} has ipc: {service['ipc']}, but real programs cannot share memory here: {REMOVE}"
+        for hook in service.get("pre_start", ()):
+            for reason in (*_describe_host_problems(hook), *describe_wrong_values(hook)):
+                yield f"a pre_start hook of {name} {reason}"
 
 
-def _describe_build_problems(build: Mapping[str, Any]) -> Iterator[str]:
+def _describe_build_problems(service: deploy.Service) -> Iterator[str]:
+    if (build := service.get("build")) is None:
+        return
     dockerfile = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
     exists = any(map(os.path.exists, (dockerfile, dockerfile.parent / "dockerfile")))
-    if dockerfile.is_absolute() and not exists and "dockerfile_inline" not in build:
+    if dockerfile.is_absolute() and not exists:
         yield f"is built from {dockerfile}, which does not exist"
-    for key in filter(build.get, NEED_BUILDKIT):
-        yield f"has build.{key}, which needs BuildKit: add `image`, and run docker compose build"
+    if build.get("isolation", "default") != "default":
+        yield f"has build.isolation {build['isolation']}, which needs Windows: {REMOVE}"
+    if len(build.get("platforms", ())) > 1:
+        yield "has several build.platforms, which needs BuildKit: keep only this machine's"
+
+
+def _describe_copied_file_problems(model: Model, service: deploy.Service) -> Iterator[str]:
+    if service.get("read_only") and (path := next(copied_files(model, service), None)):
+        yield f"has read_only, so Compose cannot copy {path} into it: use `file` under secrets and configs"
 
 
 def _describe_host_problems(service: deploy.Service) -> Iterator[str]:
     advice = "remove it in a further file of `compose`"
     if service.get("runtime") not in (None, *RUNTIMES):
         yield f"has the runtime {service['runtime']}, which emulated hosts lack: {advice}"
-    reserved = service.get("deploy", {}).get("resources", {}).get("reservations", {})
-    if service.get("gpus") or reserved.get("devices"):
-        yield f"asks for a GPU or another device, which emulated hosts lack: {advice}"
     for device in service.get("devices", ()):
         path = device.partition(":")[0] if isinstance(device, str) else device["source"]
         if path not in DEVICES:
@@ -67,6 +97,10 @@ def _describe_host_problems(service: deploy.Service) -> Iterator[str]:
 def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[str]:
     binds = []
     for mount in service.get("volumes", ()):
+        if mount["type"] not in MOUNT_TYPES:
+            yield f"has `type: {mount['type']}` under volumes, but hosts have only {', '.join(MOUNT_TYPES)}"
+        if mount.get("bind", {}).get("recursive") == "writable":
+            yield f"has `bind.recursive: writable` under volumes, which emulated hosts lack: {REMOVE}"
         if mount.get("target", "/")[1:3] == ":/":
             yield f"has the mount {mount['target']}, which means a Windows drive: use a longer volume name"
         elif not mount.get("target", "/").startswith("/"):
@@ -80,9 +114,7 @@ def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[
     for kind in ("secrets", "configs"):
         for key in (used["source"] for used in service.get(kind, ())):
             entry = model[kind][key]
-            if entry.get("external"):
-                yield f"has {key} under {kind}, which is external: Compose needs a file or a variable for it"
-            elif "file" in entry:
+            if "file" in entry:
                 binds.append(_make_bind_mount_point(entry["file"], read_only=True, may_be_missing=False))
     try:
         of_machine = [

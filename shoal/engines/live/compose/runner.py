@@ -14,13 +14,15 @@ from shoal.cluster.folder_sync.client import FolderSync
 from shoal.docker import api
 from shoal.docker.api.errors import EngineApiError
 from shoal.docker.compose.gaps import gaps_of_project
+from shoal.docker.compose.hooks import ComposeHooks
 from shoal.docker.compose.host_services import replica_definition_for_host
 from shoal.docker.compose.names import NAME
-from shoal.docker.compose.networks import subnets_of, subnets_overlap
+from shoal.docker.compose.placed import without_keys
 from shoal.docker.compose.program.project_files import (
     compose_command,
     run_command,
 )
+from shoal.docker.compose.program.variable_files import variables_for_files
 from shoal.docker.compose.program.warnings import (
     latest_stand_in_warning,
     parse_compose_warnings,
@@ -35,15 +37,13 @@ from shoal.docker.deployment.set_up import StartProject
 from shoal.docker.deployment.tracker import DockerClient
 from shoal.docker.environment import docker_environment_for_socket
 from shoal.engines.live.compose.copy_messages import finish_copies
+from shoal.engines.live.compose.host_checks import reject_substituted_image, warn_if_subnets_overlap_gwbridge
 from shoal.engines.live.compose.host_volumes import reject_existing_volumes, volumes_by_host
 from shoal.engines.live.compose.private_copies import CopyPolicy, PrivateCopies
 from shoal.engines.live.compose.waiting_program import idle_definition
 from shoal.engines.live.images.wanted import read_dockerfiles
 from shoal.engines.live.testbed import LiveTestbed
 from shoal.node.model.mount import OUT_LABEL
-from shoal.node.model.network import GATEWAY_BRIDGE
-from shoal.node.model.reference import parse_image_reference
-from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.gaps import possible_cause
 from shoal.scenario.schema.model import Scenario
@@ -200,19 +200,25 @@ class ComposeProjectRunner:
         self._testbed.gaps().extend(gaps_of_project(project))
         with self.excusing_own_trouble():
             await self._prepare_hosts()
+            docker.hooks = ComposeHooks(self._testbed, docker, self._run_once)
             for name, service in project.services_in_dependency_order.items():
                 for other, how in service.get("depends_on", {}).items():
-                    if (
-                        other in project.services_in_dependency_order
-                        and how["condition"] != "service_started"
-                    ):
-                        await self.wait_for_service(docker, other, ends=how["condition"] == COMPLETED)
+                    await self._wait_for_dependency(docker, other, how)
                 for node in dict.fromkeys(project.hosts_of(name)):
                     await self._start_service(docker, name, node)
             unchecked = [may_fail] if isinstance(may_fail, str) else may_fail
             for name in project.services_in_dependency_order:
                 if name not in unchecked:
                     await self.wait_for_service(docker, name, ends=False)
+
+    async def _wait_for_dependency(self, docker: DockerClient, service: str, how: Mapping[str, Any]) -> None:
+        if service in self.project.services_in_dependency_order and how["condition"] != "service_started":
+            try:
+                await self.wait_for_service(docker, service, ends=how["condition"] == COMPLETED)
+            except ProjectStartFailed as error:
+                if how.get("required", True):
+                    raise
+                self._warn(f"{error}, but it is not required")
 
     @contextmanager
     def excusing_own_trouble(self) -> Iterator[None]:
@@ -231,7 +237,7 @@ class ComposeProjectRunner:
         testbed, dockerfiles = self._testbed, read_dockerfiles(self.project)
         self._volumes = await volumes_by_host(self.project, testbed, self._warn)
         for node in self._volumes:
-            await self._warn_if_subnets_overlap_gwbridge(node)
+            await warn_if_subnets_overlap_gwbridge(testbed, self.project.model, node, self._warn)
             if self._builds:
                 for name in self.project.services_to_build_on_host(node, dockerfiles):
                     self._log(f"Building {name} on {node}")
@@ -254,45 +260,18 @@ class ComposeProjectRunner:
         for note in self.notes:
             self._log(f"note: {note}")
 
-    async def _reject_substituted_image(self, docker: DockerClient, name: str, node: str) -> None:
-        """Check that a container runs the image that its Compose file asks for.
-
-        When a registry fails, a node may substitute one of Shoal's built-in images. Raises Unsupported if
-        that has happened to this container.
-        """
-        logs = self._testbed.crash_logs
-        logs.scan_new_lines()
-        if logs.stand_ins and (shown := await docker.try_inspect(name)):
-            gap = logs.stand_ins.get((node, str(parse_image_reference(shown.config.image))))
-            if gap and shown.image_id in catalogue.built_in_image_records():
-                raise Unsupported(str(gap))
-
-    async def _warn_if_subnets_overlap_gwbridge(self, node: str) -> None:
-        """Warn if a subnet of the Compose project overlaps the node's docker_gwbridge network.
-
-        Containers on overlay networks reach the outside through that bridge, so packets could be misrouted.
-        """
-        bridge = await api.try_send(self._testbed, node, api.networks.inspect(GATEWAY_BRIDGE))
-        if bridge and bridge.ipam.config:
-            gateway = bridge.ipam.config[0].gateway
-            for subnet in subnets_of(self.project.model):
-                if subnets_overlap(subnet, gateway):
-                    self._warn(
-                        f"the subnet {subnet} overlaps {GATEWAY_BRIDGE} of this cluster, so packets can take "
-                        "the wrong way. Without --name, Shoal starts a cluster with other addresses"
-                    )
-
     async def _run_compose(
         self, node: str, *arguments: str, services: Mapping[str, Any] | None = None
     ) -> str:
         """Run Compose against a host, and return its output."""
+        environment = docker_environment_for_socket(self._testbed.configs[node].socket_path)
         process = await asyncio.create_subprocess_exec(
             *_compose_command_reading_stdin(),
             *arguments,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            env=docker_environment_for_socket(self._testbed.configs[node].socket_path),
+            env=environment | variables_for_files(self.project.model),
         )
         try:
             output, _ = await process.communicate(self._compose_file_for(node, services).encode())
@@ -313,6 +292,10 @@ class ComposeProjectRunner:
             )
         return text
 
+    async def _run_once(self, node: str, service: str, definition: Mapping[str, Any]) -> None:
+        options = ("--rm", "--no-deps", "--no-TTY", "--interactive=false", "--quiet-pull")
+        await self._run_compose(node, "run", *options, service, services={service: definition})
+
     async def _start_service(self, docker: DockerClient, service: str, node: str) -> None:
         """Start the replicas of a service that belong on one host."""
         replicas = self.project.containers_of(service)
@@ -322,6 +305,8 @@ class ComposeProjectRunner:
             # Each replica has a name of its own, so each needs its own file. The last call starts them all.
             replica = replica_definition_for_host(self.project, service, [*replicas].index(name) + 1)
             replica = idle_definition(replica) if service in self.project.idle else replica
+            if count < len(here) or node != self.project.node_of(service):
+                replica = without_keys(replica, "pre_start")  # it runs once for the service
             if docker.gives_out_folders:
                 replica["labels"] = {**replica["labels"], OUT_LABEL: ""}
             options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
@@ -343,7 +328,11 @@ class ComposeProjectRunner:
                     f"the container of {service} cannot get the name {name}: {error}", request_failure(error)
                 ) from None
             docker.containers[name] = self.project.make_tracked_container(service, container)
-            await self._reject_substituted_image(docker, name, node)
+            await reject_substituted_image(self._testbed, docker, name, node)
+        if isinstance(docker.hooks, ComposeHooks):
+            definition = self._file["services"][service]
+            definition = idle_definition(definition) if service in self.project.idle else definition
+            await docker.hooks.add_service(self.project.model, service, definition, next(iter(here)))
 
     async def wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         """Wait until a service is ready, or with ``ends`` until it has ended. Raises StepFailed."""

@@ -4,6 +4,7 @@ import functools
 from pathlib import Path
 from typing import Any
 
+from shoal.docker.compose.placed import without_keys
 from shoal.docker.compose.program.project_files import run_command
 from shoal.node.builtin_images.programs import LIBRARY, DebianPackageCache, find_busybox
 from shoal.node.builtin_images.root_trees import IMAGES_CACHE
@@ -22,7 +23,8 @@ def idle_definition(service: dict[str, Any]) -> dict[str, Any]:
         {"type": "bind", "source": str(file), "target": f"{FOLDER}/{name}", "read_only": True}
         for name, file in files.items()
     ]
-    return service | {
+    # As under `docker compose run`, no pre_start hook runs. It would inherit the waiting program.
+    return without_keys(service, "pre_start") | {
         "entrypoint": [*busybox, "sh", "-c", _WAIT.replace("$", "$$"), "sh"],
         "command": busybox,
         "healthcheck": {"disable": True},

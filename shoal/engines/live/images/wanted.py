@@ -116,6 +116,11 @@ def _images_of_project(project: DeployableComposeProject) -> Iterator[WantedImag
                 buildkit_feature=service.get(NOT_BUILT, ""),
                 is_of_service=True,
             )
+            for hook in service.get("pre_start", ()):
+                if "image" in hook:
+                    yield WantedImage(
+                        hook["image"], host, hook.get("platform", ""), hook.get("pull_policy", "")
+                    )
     for host in project.nodes:
         for name in project.services_to_build_on_host(host, dockerfiles):
             build = services[name]["build"]

@@ -1,0 +1,97 @@
+"""Finds the values of a Compose service that hosts would reject or not apply, with the hosts' own checks."""
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any
+
+from shoal.docker.compose.deploy import Service
+from shoal.docker.compose.program.keys import REMOVE
+from shoal.node.containers.defaults import validate_container_options
+from shoal.node.containers.mounts import tmpfs_options
+from shoal.node.containers.unsupported_options import ineffective_options
+from shoal.node.edge.oci.machine import ULIMITS
+from shoal.node.edge.oci.settings import validated_sysctls
+from shoal.node.errors import InvalidParameter, NodeError
+from shoal.node.model.container import ContainerSpec
+
+_RESTART = re.compile(r"no|always|unless-stopped|on-failure(:\d+)?|none|any|")
+_OF_OWN_NETWORK = ("hostname", "dns", "extra_hosts", "ports", "expose")
+"""The keys that a container cannot have in the network namespace of another."""
+
+
+def describe_wrong_values(service: Service) -> Iterator[str]:
+    """Yield what is wrong with the keys of a service or of a `pre_start` hook, each to follow its name."""
+    for key, check in _CHECKS.items():
+        if service.get(key):
+            try:
+                check(service[key])
+            except NodeError as error:
+                yield f"cannot start with its {key}: {str(error).rpartition('create failed: ')[2]}"
+    if service.get("network_mode", "").startswith(("service:", "container:")):
+        for key in filter(service.get, _OF_OWN_NETWORK):
+            yield f"has {key}, but its network_mode joins another container: move {key} there"
+    if service.get("uts") == "host" and service.get("hostname"):
+        yield "has both hostname and uts: host: remove one"
+
+
+def _check_spec(**fields: Any) -> None:
+    validate_container_options(spec := ContainerSpec(image="", **fields))
+    for found in ineffective_options(spec.host_config):
+        raise InvalidParameter(f"emulated hosts do not apply {found.option}: {REMOVE}")
+
+
+def _host_field(field: str) -> Callable[[Any], None]:
+    """Return the check of a key whose value Compose passes on as a field of HostConfig."""
+    return lambda value: _check_spec(host_config={field: value})
+
+
+def _check_security_options(options: list[str]) -> None:
+    passed_on = [option for option in options if not option.startswith("systempaths")]
+    _check_spec(host_config={"SecurityOpt": passed_on})
+
+
+def _check_devices(devices: list[str | Mapping[str, str]]) -> None:
+    for device in devices:  # Compose 2.26 prints the short form
+        given = "".join(device.split(":")[2:]) if isinstance(device, str) else device.get("permissions")
+        _check_spec(host_config={"Devices": [{"CgroupPermissions": given}]})
+
+
+def _check_ulimits(limits: Mapping[str, object]) -> None:
+    for name in sorted(limits.keys() - set(ULIMITS)):
+        raise InvalidParameter(f"invalid ulimit type: {name}")
+
+
+def _check_tmpfs(mounts: list[str]) -> None:
+    for mount in mounts:
+        tmpfs_options(mount.partition(":")[2])
+
+
+def _check_restart(policy: str) -> None:
+    if not _RESTART.fullmatch(policy):
+        raise InvalidParameter(f"{policy} is none of no, always, on-failure and unless-stopped")
+
+
+def _check_platform(platform: str) -> None:
+    if platform.lower().startswith("windows"):
+        raise InvalidParameter("emulated hosts run only Linux")
+
+
+_CHECKS: Mapping[str, Callable[[Any], object]] = {
+    "cap_add": _host_field("CapAdd"),
+    "cap_drop": _host_field("CapDrop"),
+    "cgroup": _host_field("CgroupnsMode"),
+    "devices": _check_devices,
+    "ipc": lambda mode: _check_spec(host_config={"IpcMode": mode.replace("service:", "container:")}),
+    "isolation": _host_field("Isolation"),
+    "pid": lambda mode: _check_spec(host_config={"PidMode": mode.replace("service:", "container:")}),
+    "platform": _check_platform,
+    "restart": _check_restart,
+    "security_opt": _check_security_options,
+    "stop_signal": lambda signal: _check_spec(stop_signal=signal),
+    "sysctls": lambda settings: validated_sysctls({"Sysctls": settings}),
+    "tmpfs": _check_tmpfs,
+    "ulimits": _check_ulimits,
+    "uts": lambda mode: _check_spec(uts_mode=mode),
+    "working_dir": lambda folder: _check_spec(working_directory=folder),
+}
+"""For each key, a function that raises NodeError for a wrong value."""
