@@ -21,6 +21,7 @@ from .chaos.control import FaultyControlChannel
 from .chaos.cut_peers import CutNotifier, follow_cut_peers
 from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
 from .chaos.fast_path_policy import FastPathPolicy, TranslatingHost
+from .chaos.fault_causes import FaultCauses
 from .chaos.kinds import Plane
 from .chaos.lan_link import FaultyLanLink
 from .chaos.link_faults import LinkFaultApplier
@@ -76,6 +77,7 @@ from .internet.notices import NoInternetNotifier
 from .internet.uplink import LanUplink
 from .metering.meter import FlowMeter
 from .metering.names import FlowNamer
+from .model.causes import StepRecorder
 from .model.container import ContainerRecord
 from .model.times import format_rfc3339
 from .networks import bootstrap
@@ -93,7 +95,9 @@ from .observe.captures import PacketCaptureManager
 from .observe.latency import LatencyRecorder, TimedControlRpcTransport, TimedStore
 from .observe.metrics import MetricsReader
 from .observe.overview import HostOverviewBuilder
+from .observe.recorded_messages import RecordedCalls, RecordedLeases, RecordedTelemetry
 from .observe.status import InvariantStateReader, NodeStatusReader
+from .observe.step_reports import StepReporter
 from .observe.system import SystemInfoProvider, describe_host
 from .plugins.compensations import PluginUndoLog
 from .plugins.plugin import PluginTable
@@ -116,6 +120,7 @@ from .stack.balancing_sandbox import LoadBalancerSandbox
 from .stack.sandbox import Sandbox
 from .state.engine_events import EngineEventBus
 from .state.ipam import DefaultSubnetPools
+from .state.recorded_changes import ChangeRecorder
 from .state.store_cache import StoreCache
 from .state.unreadable import UnreadableRecordReporter
 from .swarm.address_book import SwarmNameLookup
@@ -135,7 +140,9 @@ class Agent:
         self.tasks = TaskScope(self._report_task_failure)
         self.faults = FaultTable(rng, config.name)
         self.clock = FaultyClock(deps.clock, self.faults)
-        self.telemetry = FaultyTelemetry(deps.telemetry, self.faults, deps.clock)
+        self.recorder = StepRecorder(config.name, deps.clock.wall)
+        self.recorded_events = RecordedTelemetry(deps.telemetry, self.recorder)
+        self.telemetry = FaultyTelemetry(self.recorded_events, self.faults, deps.clock)
         self.counters = Counters()
         self.site = _place_in_site(self)
         self.ineffective_changes: list[str] = []
@@ -148,6 +155,7 @@ class Agent:
         self._build_containers()
         self._build_checker_state()
         self._build_swarm()
+        self.steps = _connect_causes(self)
 
     # -- building ---------------------------------------------------------------------------------
 
@@ -158,7 +166,10 @@ class Agent:
         self.swarm_store = OptionalStore()
         distant = self.site.wrap_store(self.swarm_store)
         store = TimedStore(FaultyStore(distant, self.faults, deps.clock), self.store_times)
-        self.swarm_cache = StoreCache("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
+        leases = RecordedLeases(wrap.swarm(store), self.recorder)
+        self.swarm_cache = StoreCache("swarm's", leases, clock, self.rng, wrap.fold)
+        self.swarm_cache.changes = ChangeRecorder(self.recorder, is_etcd=True)
+        self.own.changes = ChangeRecorder(self.recorder, is_etcd=False)
         self.swarm_cache.is_present = deps.store is not None
         self.address_book = SwarmNameLookup(self.swarm_cache, self.config)
         self.caches = {"local": self.own, "swarm": self.swarm_cache}
@@ -167,7 +178,8 @@ class Agent:
         calls = FaultyControlChannel(
             self.site.wrap_control(deps.control, name_of), self.faults, deps.clock, name_of
         )
-        self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
+        timed = wrap.control(TimedControlRpcTransport(calls, self.call_times))
+        self.calls = RecordedCalls(timed, self.recorder, name_of)
         self.peers = PeerReachability(
             self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
         )
@@ -533,6 +545,16 @@ class Agent:
         self.deps.telemetry.emit("node.bug", **exception_event_fields({"message": name, "exception": error}))
 
 
+def _connect_causes(agent: Agent) -> StepReporter:
+    faults, store = FaultCauses(agent.faults, agent.deps.clock), agent.membership.store_causes
+    agent.peers.causes_of_loss = store.of_loss = faults.of_loss
+    agent.peers.causes_of_return = store.of_return = faults.of_return
+    agent.supervisor.recorder = agent.recorder
+    agent.recorder.host_at = agent.address_book.node_at_underlay_address
+    agent.recorder.wait_sources.append(lambda: () if agent.swarm_cache.connected else faults.list_waits())
+    return StepReporter(agent.recorder, agent.swarm_cache, store)
+
+
 def _place_in_site(agent: Agent) -> SitePlacement:
     parts = NodeParts(
         agent.deps.clock,
@@ -623,6 +645,7 @@ def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity
         secrets=agent.services.shared_files("secret", agent.swarm.require_manager),
         configs=agent.services.shared_files("config", agent.swarm.require_manager),
         events=agent.events,
+        caches=(agent.own, agent.swarm_cache),
         outside=agent.deps.outside,
     )
 

@@ -12,11 +12,13 @@ from .. import errors
 from ..errors import InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
+from ..state.key_words import KeyWords
 from .backend import EngineApiBackend
 from .current_view import answer_from_current_view
 from .docker_json.system import format_api_version
 from .http import Answer, HijackResponse, Request, Response, json_response
 from .inspector import ContainerInspector
+from .recorded_requests import record_exchange
 from .router import Router, collect_declared_routes
 from .routes.absent import UnsupportedFeatureRoutes
 from .routes.containers import ContainerRoutes
@@ -66,7 +68,7 @@ class EngineApiApp:
     """The Engine API application: routes each request to its handler, and maps errors to HTTP statuses."""
 
     def __init__(self, backend: EngineApiBackend, clock: Clock) -> None:
-        self._swarm = backend.swarm
+        self._swarm, self._caches = backend.swarm, backend.caches
         inspector = ContainerInspector(backend, clock)
         subjects = (
             SystemRoutes(backend, inspector, clock),
@@ -102,6 +104,17 @@ class EngineApiApp:
 
         If the response is streamed or takes over the connection, the caller must close it.
         """
+        if self._caches and (recorder := self._caches[0].recorder).is_on:
+            path = match[3] if (match := _VERSIONED.fullmatch(request.path)) else request.path
+            return await record_exchange(
+                recorder, replace(request, path=path), self._name_of, lambda: self._answer(request)
+            )
+        return await self._answer(request)
+
+    def _name_of(self, identity: str) -> str:
+        return next(filter(None, (KeyWords(cache.view).name_of(identity) for cache in self._caches)), "")
+
+    async def _answer(self, request: Request) -> Answer:
         try:
             answer = await self._dispatch_request(strip_version_prefix(request))
         except NodeError as error:

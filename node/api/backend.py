@@ -26,6 +26,7 @@ from ..services.services import Services
 from ..services.shared_files import SecretOrConfigBackend
 from ..services.task_list import Tasks
 from ..state.engine_events import EngineEventBus
+from ..state.store_cache import StoreCache
 from ..swarm.swarm import Swarm
 
 
@@ -80,6 +81,8 @@ class EngineApiBackend:
     secrets: SecretOrConfigBackend
     configs: SecretOrConfigBackend
     events: EngineEventBus
+    caches: tuple[StoreCache, ...] = ()
+    """The host's stores, in which a trace finds names."""
     outside: RealMachinePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
     limit: AccessLimitEnforcer | None = None
     """The caller's access limit, if the caller is a container.

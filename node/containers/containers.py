@@ -21,6 +21,7 @@ from ..errors import (
 )
 from ..images.images import Images
 from ..interfaces import Clock
+from ..model.causes import current_causes
 from ..model.choices import new_id
 from ..model.container import ContainerRecord, ContainerSpec, RestartPolicy
 from ..model.ids import random_local_object_id
@@ -265,6 +266,7 @@ class Containers:
         if container.spec.restart.name != "no" and for_good:
             await self._records.change_state(container.id, stopped_by_user=True)
         ended = instance.wait_for_exit("next-exit")
+        instance.signalled_for = current_causes()
         instance.task.kill(signal)
         self._supervisor.emit(container, "kill", signal=str(signal))
         if signal == SIGKILL:

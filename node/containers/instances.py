@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from ..errors import Conflict, Failed, NotFound
 from ..interfaces import Clock
 from ..model.container import ContainerExit, ContainerRecord, Health, WaitCondition
+from ..model.steps import Causes
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime import catalogue
 from ..runtime.console import Console
@@ -55,6 +56,8 @@ class ContainerInstance:
     """What this machine denies the program in its current run, with the remedy (limitations.py)."""
     cpu_s: float = 0.0
     """The most CPU time that `docker stats` has shown for this run."""
+    signalled_for: Causes | None = None
+    """For a trace: the causes of the last signal that its program was sent in this run."""
     stdin_closed: bool = False
     """A client closed the input before the program started."""
 

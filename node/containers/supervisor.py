@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from ..errors import NodeError, Unavailable
 from ..interfaces import Clock, Telemetry
 from ..model import times
+from ..model.causes import StepRecorder, current_causes
 from ..model.container import ContainerExit, ContainerRecord, Health
 from ..model.times import format_rfc3339
 from ..networks.running_sandbox import RunningSandbox
@@ -64,6 +65,7 @@ class ContainerSupervisor:
         self._limitations = LimitationReporter(self._telemetry)
         self._health_monitor = HealthMonitor(self._clock, self._rng, self.emit, self._limitations)
         self._shutting_down = False
+        self.recorder = StepRecorder()
         self.before_start: list[Callable[[str], None]] = []  # callbacks that take the container's id
 
     # -- start ------------------------------------------------------------------------------------
@@ -97,6 +99,7 @@ class ContainerSupervisor:
             raise
         if not restarts:
             instance.restarts_in_a_row = 0
+        instance.signalled_for = None
         instance.starting.set()
         if instance.stdin_closed:
             instance.task.close_stdin()
@@ -186,6 +189,7 @@ class ContainerSupervisor:
         ended = instance.wait_for_exit("next-exit")
         if container.state.status == "paused" and signal != SIGKILL:  # before a kill, it must do no more work
             task.resume()
+        instance.signalled_for = current_causes()
         task.kill(signal)
         self.emit(container, "kill", signal=str(signal))
         try:
@@ -200,6 +204,8 @@ class ContainerSupervisor:
         self, container: ContainerRecord, instance: ContainerInstance, task: Task
     ) -> None:
         exit_code = await task.wait()
+        if instance.signalled_for is not None:  # whoever has sent the signal has caused the exit
+            self.recorder.adopt(instance.signalled_for)
         async with instance.lock:
             if instance.task is task:
                 await self._handle_exit(container, instance, exit_code, out_of_memory=task.out_of_memory)

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ..errors import Unavailable
+from ..model.causes import active_recorder
 
 ENDPOINTS_MAX = 65_536
 """The number of addresses in the largest default pool, a /16."""
@@ -78,6 +79,7 @@ class Zone:
         if not names:
             return
         self._table = None
+        self._record_rows(names, address, is_added=True)
         entry = self._entries[endpoint] = _EndpointDnsEntry(tuple(names), address, has_pointer_record)
         if self._index is not None:
             self._index.add(endpoint, entry)
@@ -90,6 +92,14 @@ class Zone:
         self._table = None
         if self._index is not None:
             self._index.remove(endpoint, entry)
+        self._record_rows(entry.names, entry.address, is_added=False)
+
+    def _record_rows(self, names: Sequence[str], address: str, *, is_added: bool) -> None:
+        """Tell a trace of the names that no other endpoint gives this address."""
+        if (recorder := active_recorder()) is not None:
+            for name in dict.fromkeys(names):
+                if address not in self.addresses_for_name(name):
+                    recorder.record_row("name", self.network, name, address, is_added=is_added)
 
     def addresses_for_name(self, name: str) -> tuple[str, ...]:
         """Return a name's distinct addresses, oldest first; empty if the name is unknown."""

@@ -23,6 +23,7 @@ from .. import errors
 from ..datapath.segment import Port, Segment
 from ..datapath.vtep import Vtep
 from ..model.address import format_mac, mac_from_ipv4, parse_cidr, parse_ipv4, parse_mac
+from ..model.causes import active_recorder
 from ..model.encryption import is_encrypted
 from ..model.network import FLOOD_OPTION, EndpointOptions, EndpointRecord, NetworkRecord, NetworkSpec
 from ..stack.sandbox import Sandbox
@@ -152,6 +153,9 @@ class OverlayDriver(Driver):
             return
         if (router := self._routers.pop(network.id, None)) is not None:
             router.close()
+        if active_recorder() is not None:
+            for index, peer in self._peers.get(network.id, {}).values():
+                _record_row(self._open[network.id, index], peer, is_added=False)
         for key in keys:
             self._machine.switchboard.remove_segment(self._open.pop(key).segment)
 
@@ -227,6 +231,7 @@ def _add_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddres
     subnetwork.vtep.addresses.learned.pop(mac, None)  # its first frames may have come before its record
     subnetwork.vtep.add_peer(peer.underlay_address)
     subnetwork.address_users[peer.address] += 1
+    _record_row(subnetwork, peer, is_added=True)
 
 
 def _remove_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddresses) -> None:
@@ -240,6 +245,14 @@ def _remove_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAdd
     subnetwork.segment.neighbors.remove(parse_cidr(peer.address)[0], mac)
     if subnetwork.vtep.static.get(mac) == peer.underlay_address:
         del subnetwork.vtep.static[mac]
+    _record_row(subnetwork, peer, is_added=False)
+
+
+def _record_row(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddresses, *, is_added: bool) -> None:
+    if (recorder := active_recorder()) is not None:
+        entry = f"{peer.address.partition('/')[0]} (MAC {peer.mac})"
+        host = recorder.host_at(peer.underlay_address) or peer.underlay_address
+        recorder.record_row("forwarding", subnetwork.segment.name, entry, host, is_added=is_added)
 
 
 def _subnet_index(network: NetworkRecord, address: str) -> int:

@@ -33,6 +33,7 @@ def make_operator_services(
             agent.container_records.all_newest_first,
             reports.connect_to_new_followers,
             agent.site.change_links,
+            agent.recorder,
         ),
         add_InspectionServiceServicer_to_server: InspectionService(
             agent.status,
@@ -44,6 +45,7 @@ def make_operator_services(
             agent.overview.read,
             runtime.fast_path_status,
             telemetry.describe_broker_problem,
+            agent.steps,
         ),
         add_LogServiceServicer_to_server: LogService(
             telemetry.log, agent.telemetry, journals.flush_printed_output

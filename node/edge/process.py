@@ -307,10 +307,12 @@ async def _start_http_servers(
     engine = HttpServer(
         api, config.socket_path, config.engine_address, config.certificates, names_clients=True
     )
+    engine.is_traced = lambda: agent.recorder.is_on
     parts.push_async_callback(engine.stop)
     await engine.start()
     if config.operator_address:
         for_operators = HttpServer(MissingMountGuard(config, agent.app), config.remote_socket_path)
+        for_operators.is_traced = engine.is_traced
         parts.push_async_callback(for_operators.stop)
         await for_operators.start()
 

@@ -12,12 +12,13 @@ the node retries with exponential backoff.
 
 import asyncio
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from ..errors import Forbidden, NodeError, NotFound
 from ..interfaces import Clock, Telemetry
 from ..model.address import parse_cidr
+from ..model.causes import current_causes, joined
 from ..model.member import NodeRecord
 from ..model.network import (
     BALANCER_PREFIX,
@@ -27,6 +28,7 @@ from ..model.network import (
     NetworkRecord,
 )
 from ..model.service import ServiceRecord
+from ..model.steps import Causes
 from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
@@ -62,6 +64,8 @@ class BalancerSandboxManager:
         self._forced_off: set[str] = set()
         """Ids of the networks from which the user has disconnected this node's balancer."""
         self._changing = asyncio.Lock()
+        self._causes: dict[str, Causes] = self._swarm.recorder.new_table()
+        """For a trace: the changes since the last round, by the network that they concern."""
         self._swarm.listeners.append(self._on_store_changes)
 
     @property
@@ -75,7 +79,21 @@ class BalancerSandboxManager:
                 return gateway.endpoint.address.partition("/")[0]
         return ""
 
+    def _note_causes(self, changes: Changes) -> None:
+        for change in changes:
+            match change.after or change.before:
+                case EndpointRecord(node=self._node, network=network) | NetworkRecord(id=network):
+                    networks = [network]
+                case ServiceRecord(spec=spec):
+                    networks = [attached.target for attached in spec.task_template.networks]
+                case _:
+                    continue
+            for network in networks:
+                self._causes[network] = joined(self._causes.get(network, ()), current_causes())
+
     def _on_store_changes(self, changes: Changes) -> None:
+        if self._swarm.recorder.is_on:
+            self._note_causes(changes)
         if changes.of_record_types(NetworkRecord, NodeRecord, ServiceRecord):
             self._wakeup.set()
             return
@@ -90,8 +108,11 @@ class BalancerSandboxManager:
         self._backing_off.clear()
         while True:
             self._wakeup.clear()
-            async with self._changing:
-                failures = await self._sync_balancers()
+            causes, recorder = dict(self._causes), self._swarm.recorder
+            self._causes.clear()
+            with recorder.working(f"{self._node} updates its balancers", joined(*causes.values())):
+                async with self._changing:
+                    failures = await self._sync_balancers(causes)
             for network, reason in failures.items():
                 telemetry.emit("balancer.not_connected", node=self._node, reason=reason)
                 self._delay_next_connect_attempt(network, clock)
@@ -108,7 +129,7 @@ class BalancerSandboxManager:
         pause_s = self._pauses_s[network] = min(2 * self._pauses_s.get(network, RETRY_S / 2), RETRY_MAX_S)
         clock.call_at(clock.now() + pause_s, end_backoff)
 
-    async def _sync_balancers(self) -> dict[str, str]:
+    async def _sync_balancers(self, causes: Mapping[str, Causes]) -> dict[str, str]:
         """Create this node's missing load balancers, and remove those that their network no longer needs.
 
         Return an error message, keyed by network id, for each load balancer that could not be connected.
@@ -118,9 +139,11 @@ class BalancerSandboxManager:
         for identity in self._pauses_s.keys() - wanted.keys():
             del self._pauses_s[identity]
         for identity in [network_id for network_id in self.running if network_id not in wanted]:
+            self._swarm.recorder.adopt(causes.get(identity, ()))
             await self._disconnect_balancer_sandbox(identity)
         for network in wanted.values():
             if network.id not in self.running and network.id not in self._backing_off | self._forced_off:
+                self._swarm.recorder.adopt(causes.get(network.id, ()))
                 try:
                     await self._connect_balancer_sandbox(network)
                     self._pauses_s.pop(network.id, None)

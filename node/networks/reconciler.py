@@ -18,6 +18,7 @@ from ..drivers.base import Driver, RemoteEndpointAddresses
 from ..drivers.machine import HostNetworkHardware
 from ..errors import Failed, NodeError, Unavailable
 from ..interfaces import Clock, Telemetry
+from ..model.causes import active_recorder
 from ..model.member import Member
 from ..model.network import INGRESS_SANDBOX, EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord, TaskStatusRecord
@@ -174,6 +175,10 @@ class NetworkStateReconciler:
             self._add_dns_names(endpoint)
             return
         if endpoint.network not in self._followed:
+            if (recorder := active_recorder()) and (
+                unused := self._swarm.view.networks.get(endpoint.network)
+            ):
+                recorder.record("row", "skip", fields={"network": unused.name})
             return
         member = self._peers.usable_member(endpoint.node)
         if member is None:

@@ -9,11 +9,13 @@ task.
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from ..dns.zones import DnsZoneRegistry
 from ..drivers.firewall import PROTOCOLS
 from ..model.address import parse_ipv4
+from ..model.causes import active_recorder
 from ..model.failpoint import Failpoint, no_fault
 from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord, TaskRecord
@@ -82,6 +84,8 @@ class ServiceDiscoveryUpdater:
         is_stopping = is_stopping or task.service not in view.services.by_id
         binding = self._refresh_balancing_state(view, network, task)
         self._services[endpoint.id] = task.service
+        if endpoint.id not in binding.addresses:
+            self._record_row(endpoint.network, binding, endpoint.ip_for_family(4), is_added=True)
         binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
         binding.back_ends.add_or_update(binding.addresses[endpoint.id], takes_new=not is_stopping)
         self._zones.remove_endpoint(endpoint)
@@ -112,6 +116,7 @@ class ServiceDiscoveryUpdater:
         bindings, balancing = self._bindings[endpoint.network], self.balancing.get(endpoint.network)
         binding = bindings[service]
         address = binding.addresses.pop(endpoint.id)
+        self._record_row(endpoint.network, binding, endpoint.ip_for_family(4), is_added=False)
         binding.back_ends.remove(address)
         if balancing is not None:
             balancing.balancer.remove_connections_to_task(binding.back_ends, address)
@@ -121,6 +126,14 @@ class ServiceDiscoveryUpdater:
                 self._remove_from_balancer(balancing, binding)
         if binding.ports:
             self.on_ingress_tasks_changed()
+
+    def _record_row(self, network: str, binding: ServiceBalancingState, task: str, *, is_added: bool) -> None:
+        """Tell a trace that the balancer of a network gains or loses a task, if this host has one there."""
+        recorder = active_recorder()
+        if recorder is not None and network in self.balancing and (binding.address or binding.ports):
+            name = getattr(self._swarm.view.networks.get(network), "name", network)
+            entry = binding.address or ", ".join(f"port {port.number}" for port in binding.ports)
+            recorder.record_row("balancer", name, entry, task, is_added=is_added)
 
     def _refresh_balancing_state(
         self, view: View, network: NetworkRecord, task: TaskRecord
@@ -159,6 +172,8 @@ class ServiceDiscoveryUpdater:
         self.balancing[network] = balancing
         for binding in self._bindings.get(network, {}).values():
             self._add_to_balancer(balancing, binding)
+            for address in binding.addresses.values():
+                self._record_row(network, binding, str(IPv4Address(address)), is_added=True)
 
     def stop_balancing(self, network: str) -> None:
         """Unregister this node's load balancer for a network."""

@@ -11,7 +11,7 @@ revision, as a fencing token: a manager that was frozen or partitioned cannot wr
 import asyncio
 import math
 import random
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -20,9 +20,11 @@ from shoal.kvstore.store import Compare, Delete, Put, Transaction
 
 from ..errors import Failed, InvalidParameter, Unavailable
 from ..interfaces import Clock, Telemetry
+from ..model.causes import joined
 from ..model.member import Member, NodeRecord
 from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import LeaderRecord, ServiceRecord, TaskRecord, TaskStatusRecord
+from ..model.steps import Causes
 from ..model.swarm import SwarmRecord
 from ..state import keys, transactions
 from ..state.codec import encode
@@ -31,6 +33,7 @@ from ..state.store_cache import StoreCache
 from ..state.view import Change, View
 from ..swarm.membership import Membership
 from . import virtual_addresses
+from .leader_causes import ALL, LeaderCauses
 from .orchestrator.context import OrchestratorPassInputs
 from .orchestrator.decide import Decision, decide
 from .orchestrator.observations import ORPHANED_AFTER_S, NodeDownAndTaskStartTimes
@@ -77,7 +80,9 @@ class Leader:
         self._without_address: set[str] = set()
         """Ids of the services that wait for a virtual address."""
         self._wakeup = asyncio.Event()
+        self._causes, self._recorder = LeaderCauses(self._cache, self._down_after_s), self._cache.recorder
         self._cache.listeners.append(self._on_store_changes)
+        self._recorder.wait_sources.append(lambda: self._causes.list_waits(is_leading=bool(self._term)))
 
     def ignore_downtimes(self) -> None:
         """Let no node count as down, because the nodes of a cluster are starting in turn."""
@@ -103,16 +108,20 @@ class Leader:
                 case NetworkRecord() if any(
                     network.is_waiting_for_subnet for network in self._cache.view.networks.values()
                 ):
+                    self._causes.note_swarm_change(change, is_leading=bool(self._term))
                     self._wakeup.set()
                 case Member() | NodeRecord() | LeaderRecord() | SwarmRecord():
+                    self._causes.note_swarm_change(change, is_leading=bool(self._term))
                     self._check_all = True
                     self._wakeup.set()
                 case ServiceRecord(id=service) if self._term:
+                    self._causes.note_service(service)
                     self._due[service] = 0.0
                     self._wakeup.set()
                 case TaskStatusRecord(task=identity, status=status) if self._term:
                     task = self._cache.view.services.tasks.get(identity)
                     if task is not None and runs_or_has_ended(status):
+                        self._causes.note_service(task.service)
                         self._due[task.service] = 0.0
                         self._wakeup.set()
 
@@ -124,6 +133,7 @@ class Leader:
         """
         self._term, self._check_all = 0, True
         while True:
+            self._recorder.adopt(self._causes.swarm_causes)
             try:
                 if self._is_leader(self._cache.view) or await self._campaign_for_leadership():
                     await self._run_orchestrator(report)
@@ -135,6 +145,8 @@ class Leader:
                 self._term = 0
                 await self._clock.sleep(RETRY_S)
                 continue
+            if not self._term and self._cache.view.services.leader is not None:
+                self._causes.forget_changes()  # the leader acts on them
             await self._wait_for_work()
 
     # -- leading ----------------------------------------------------------------------------------
@@ -196,16 +208,23 @@ class Leader:
 
             for service in due:
                 del self._due[service]
-            await self._allocate_virtual_ips(due)
-            await self._cache.commit_change(build_transaction)
+            causes = self._causes.take(due, self._clock.now()) if self._recorder.is_on else {ALL: ()}
+            with self._recorder.working("the leader decides", joined(*causes.values())):
+                await self._allocate_virtual_ips(due, causes)
+                await self._cache.commit_change(
+                    build_transaction, causes_of=partial(self._causes.of_operation, causes)
+                )
             for service, error in decision.bugs.items():
                 report(f"decision about service {service}", error)
             now = self._clock.now()
             for service, seconds in decision.recheck_s.items():
                 if seconds < math.inf:
                     self._due[service] = min(now + seconds, self._due.get(service, math.inf))
+            if self._recorder.is_on:
+                self._causes.note_timers(causes, self._due, decision.transaction)
             if not decision.transaction.operations:
                 return
+        self._causes.take_swarm_causes()
 
     async def _allocate_networks(self) -> None:
         """Allocate subnets for the overlay networks that have none yet, oldest first. Raises Unavailable."""
@@ -220,12 +239,13 @@ class Leader:
             except (Failed, InvalidParameter) as error:  # its options name a VNI that is taken, for example
                 self._telemetry.emit("network.not_allocated", name=network.name, reason=str(error))
 
-    async def _allocate_virtual_ips(self, services: Sequence[str]) -> None:
+    async def _allocate_virtual_ips(self, services: Sequence[str], causes: Mapping[str, Causes]) -> None:
         """Allocate virtual IPs for any of the given services that still lack one. Raises Unavailable."""
         for identity in services:
             service = self._cache.view.services.by_id.get(identity)
             if service is not None and virtual_addresses.lacks_virtual_ip(self._cache.view, service):
                 self._without_address.add(identity)
+                self._recorder.adopt(causes.get(identity, causes[ALL]))
                 await self._cache.commit_change(
                     partial(virtual_addresses.reserve_missing_virtual_ips, identity=identity, rng=self._rng)
                 )
@@ -247,6 +267,7 @@ class Leader:
         )
         if self._check_all or (down, given_up) != self._gone:
             self._check_all, self._gone = False, (down, given_up)
+            self._causes.note_down(down)
             self._observations.resync_with_view(view, now)
             self._due |= dict.fromkeys((*view.services.by_id, *view.services.services_with_tasks()), 0.0)
         return sorted(service for service, due in self._due.items() if due <= now)

@@ -7,6 +7,7 @@ the managers that can read the secret adds missing copies, and deletes those tha
 import asyncio
 import random
 from collections.abc import Iterable, Mapping
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -14,8 +15,10 @@ from shoal.kvstore.store import Compare, Delete, Put, Transaction
 
 from ..errors import Failed, Unavailable
 from ..interfaces import Clock
+from ..model.causes import current_causes
 from ..model.member import Member, NodeRecord
 from ..model.service import SecretKeyRecord, SecretRecord, TaskRecord, TaskStatusRecord
+from ..model.steps import Causes
 from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
@@ -51,6 +54,8 @@ class SecretKeyManager:
         self._rng = rng
         self._private_key = b""
         self._wakeup = asyncio.Event()
+        self._causes: dict[str, Causes] = swarm.recorder.new_table()
+        """For a trace: what has last changed a task with a secret, by the secret's id."""
         swarm.listeners.append(self._on_store_changes)
 
     def set_private_key(self, private_key: bytes) -> None:
@@ -90,6 +95,18 @@ class SecretKeyManager:
         kinds = NodeRecord, Member, SecretRecord, SecretKeyRecord, TaskRecord, TaskStatusRecord
         if self._membership.is_manager and changes.of_record_types(*kinds):
             self._wakeup.set()
+            if self._swarm.recorder.is_on:
+                self._note_causes(changes)
+
+    def _note_causes(self, changes: Changes) -> None:
+        for change in changes:
+            record: object = change.after or change.before
+            if isinstance(record, TaskStatusRecord):
+                record = self._swarm.view.services.tasks.get(record.task)
+            if isinstance(record, SecretRecord):
+                self._causes[record.id] = current_causes()
+            elif isinstance(record, TaskRecord):
+                self._causes |= dict.fromkeys(secret_ids_of_task(record), current_causes())
 
     async def distribute_keys_forever(self) -> None:
         """Keep granting and revoking nodes' keys to secrets as their needs change, until cancelled."""
@@ -97,8 +114,12 @@ class SecretKeyManager:
             await self._wakeup.wait()
             await self._clock.sleep(QUIET_S)
             self._wakeup.clear()
+            causes = dict(self._causes)
+            self._causes.clear()
             try:
-                await self._swarm.commit_change(self._plan_key_grants_and_revocations)
+                await self._swarm.commit_change(
+                    self._plan_key_grants_and_revocations, causes_of=partial(_causes_of_key, causes)
+                )
             except Unavailable:
                 await self._clock.sleep(RETRY_S)
                 self._wakeup.set()
@@ -164,6 +185,10 @@ def _encrypted_key_path(secret: str, node: str) -> str:
 def _nodes_with_public_key(view: View) -> Iterable[NodeRecord]:
     """Return the nodes that have published a public key."""
     return [node for node in view.nodes.values() if node.public_key]
+
+
+def _causes_of_key(causes: Mapping[str, Causes], operation: Put | Delete) -> Causes:
+    return causes.get(operation.key.removeprefix(keys.SECRET_KEYS).partition("/")[0], ())
 
 
 def _authorized_nodes_by_secret(view: View) -> Mapping[str, Mapping[str, NodeRecord]]:

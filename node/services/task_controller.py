@@ -20,6 +20,7 @@ from ..containers.instances import ContainerInstance, ContainerInstanceRegistry
 from ..errors import Failed, NodeError, NotFound, NotModified, Unavailable
 from ..images.transfers import ImageNotFoundOffline, ImageTransferManager
 from ..interfaces import Clock
+from ..model.causes import Origin, current_causes, work_for
 from ..model.container import ContainerExit, ContainerRecord, ContainerSpec
 from ..model.network import PublishedPort
 from ..model.reference import parse_image_reference
@@ -79,11 +80,14 @@ class TaskController:
         self._clock_lag_s = max(status.clock_lag_s, lag_s)
         self._gone = False
         self._wakeup = asyncio.Event()
+        self.origin = Origin(context.swarm.recorder, current_causes())
+        """For a trace: what has last changed the task, or has ended its container."""
 
     def on_task_changed(self, task: TaskRecord | None) -> None:
         """Notify the controller that its task's record has changed. ``task`` is None if it was deleted."""
         self._gone = task is None
         self._task = task or self._task
+        self.origin.causes = current_causes()
         self._wakeup.set()
 
     def on_secret_access_granted(self) -> None:
@@ -91,11 +95,24 @@ class TaskController:
         self._wakeup.set()
 
     @property
+    def unfinished_work(self) -> str:
+        """Say what the task is still about to do; "" if it has reached its desired state or its end."""
+        state, name = self._status.state, self._task.name
+        if self._gone:
+            return f"removes {name}"
+        if RANK[state] >= RANK["complete"] or (state == self._task.desired and not self._should_stop):
+            return ""
+        if self._should_stop:
+            return f"stops {name}"
+        return "" if state == "running" else f"starts {name}"
+
+    @property
     def _should_stop(self) -> bool:
         return self._gone or not self._task.is_wanted
 
     async def run(self) -> None:
         """Run the task through its lifecycle, wait until its record is deleted, then remove its container."""
+        work_for(self.origin)
         if RANK[self._status.state] < RANK["complete"]:
             try:
                 await self._run_lifecycle()
@@ -222,6 +239,8 @@ class TaskController:
             if health == "healthy" and self._status.state == "starting":
                 self._report_status("running", "started")
             await self._wakeup.wait()
+        if instance.signalled_for is not None:
+            self.origin.causes = instance.signalled_for
         return self._report_exit(ended.result())
 
     async def _start_container(self, container: ContainerRecord) -> None:

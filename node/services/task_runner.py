@@ -4,7 +4,10 @@ The swarm's view holds the tasks and their desired states. While the store is un
 as they are.
 """
 
+from collections.abc import Iterator
+
 from ..model.service import SecretKeyRecord, TaskRecord
+from ..model.steps import Wait
 from ..state.view import Changes
 from ..swarm.membership import Membership
 from ..tasks import TaskScope
@@ -24,6 +27,12 @@ class TaskRunner:
         self._controllers: dict[str, TaskController] = {}
         """The running controllers, by task id."""
         context.swarm.listeners.append(self._on_changes)
+        context.swarm.recorder.wait_sources.append(self._list_waits)
+
+    def _list_waits(self) -> Iterator[Wait]:
+        for controller in self._controllers.values():
+            if work := controller.unfinished_work:
+                yield Wait(f"{self._context.host} {work}", controller.origin.causes)
 
     async def run(self) -> None:
         """Run the swarm tasks assigned to this node, and report their statuses, until cancelled.

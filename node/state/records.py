@@ -74,23 +74,32 @@ _KINDS: tuple[tuple[str, type[Record], tuple[str, ...]], ...] = (
     (keys.CONFIGS, ConfigRecord, ("id",)),
 )
 """(key prefix, record type, the record's fields that make up the rest of the key)."""
-_KIND_BY_PREFIX = {prefix: (kind, fields) for prefix, kind, fields in _KINDS}
+_KIND_BY_PREFIX = {prefix: kind for prefix, kind, _ in _KINDS}
+_KEY_BY_KIND: dict[type, tuple[str, tuple[str, ...]]] = {
+    kind: (prefix, fields) for prefix, kind, fields in _KINDS
+}
 
 PORT_MAX = 65_535
 PUBLIC_KEY_BYTES = 32
+
+
+def key_of_record(record: object) -> str:
+    """Return the key under which a record is stored."""
+    prefix, fields = _KEY_BY_KIND[type(record)]
+    return prefix + "/".join([str(getattr(record, field)) for field in fields])
 
 
 def decode_stored_value(key: str, value: bytes) -> Record | str:
     """Decode a stored value: a record, or plain text for keys that hold none. Raises UndecodableRecord."""
     prefix = key[: key.find("/", len(keys.ROOT)) + 1] or key
     if prefix in _KIND_BY_PREFIX:
-        kind, fields = _KIND_BY_PREFIX[prefix]
+        kind = _KIND_BY_PREFIX[prefix]
         record = decode(value, kind)
         try:
             _validate_record(record)
         except (ValueError, OverflowError) as error:
             raise UndecodableRecord(f"not a {kind.__name__}: {error}") from None
-        expected_key = prefix + "/".join([str(getattr(record, field)) for field in fields])
+        expected_key = key_of_record(record)
         if expected_key != key:
             raise UndecodableRecord(f"not its own record, but that of {expected_key}")
         return with_shared_parts(record)

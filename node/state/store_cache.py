@@ -11,6 +11,7 @@ import asyncio
 import contextlib
 import random
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 from shoal.kvstore.errors import StoreError, StoreFull, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
@@ -20,7 +21,9 @@ from shoal.system.machine import timeouts
 
 from ..errors import Unavailable
 from ..interfaces import Clock
+from ..model.causes import StepRecorder
 from . import keys
+from .recorded_changes import CausesOfWrite, ChangeRecorder
 from .turns import QueuedStoreWrite, StoreWriteQueue
 from .view import Changes, View
 
@@ -61,6 +64,8 @@ class StoreCache:
         self.name = name
         self.store = store
         self.view = View()
+        self.changes = ChangeRecorder(StepRecorder(), is_etcd=False)
+        """Records the writes and watch events for a trace. An agent replaces it before any part listens."""
         self.is_present = True
         """Whether the store exists. It is False for the swarm's store while the node is in no swarm."""
         self.connected = False
@@ -86,6 +91,11 @@ class StoreCache:
         self._groups = TransactionBatcher(store, self._let_view_catch_up)
         self._queue = StoreWriteQueue(lambda: self.view, self.wait_until, CHANGE_TIMEOUT_S)
 
+    @property
+    def recorder(self) -> StepRecorder:
+        """The recorder of the host's steps."""
+        return self.changes.recorder
+
     async def watch_store_changes(self) -> None:
         """Watch the store and apply each change to the view, until cancelled. Nothing else fills the view."""
         async for update in list_and_watch_prefix(
@@ -105,7 +115,16 @@ class StoreCache:
         self._apply_update(Snapshot(0, ()))
 
     def _apply_update(self, update: Snapshot | WatchEventBatch) -> None:
-        self.view, changes = self._fold(self.view, update)
+        if self.recorder.is_on:
+            attribute = self.changes.record_update(self.view, update)
+            self.view, changes = self._fold(self.view, update)
+            with self.recorder.acting_for(()):
+                self._notify_listeners(attribute(changes))
+        else:
+            self.view, changes = self._fold(self.view, update)
+            self._notify_listeners(changes)
+
+    def _notify_listeners(self, changes: Changes) -> None:
         self.folded_at = self._clock.now()
         for listener in self.listeners:
             try:
@@ -122,8 +141,9 @@ class StoreCache:
         self.connected = connected
         self.reason = reason
         self.since = self._clock.now()
-        for listener in self.connection_listeners:
-            listener(connected, reason)
+        with self.recorder.acting_for(()):
+            for listener in self.connection_listeners:
+                listener(connected, reason)
 
     @property
     def seconds_since_disconnect(self) -> float:
@@ -169,22 +189,45 @@ class StoreCache:
             self._idle_revisions = range(self.view.revision, listed.revision + 1)
         await self.wait_until(is_current)
 
-    async def commit_change(self, plan: Plan, *, grouped: bool = False) -> int:
+    async def commit_change(
+        self, plan: Plan, *, grouped: bool = False, causes_of: CausesOfWrite | None = None
+    ) -> int:
         """Commit a change to the store, wait until the view reflects it, and return its revision.
 
         The callback ``plan`` builds the transaction from the view. After a conflict it is called again with
         the newer view, and may raise an error if the change is no longer possible. If ``grouped`` is set, the
-        change may be merged with concurrent changes (kvstore/group_commit.py).
+        change may be merged with concurrent changes (kvstore/group_commit.py). A caller that works for
+        several tells a trace the causes of each key with ``causes_of``.
 
         Raises Unavailable if the store is unreachable, or if the change depends on an undecodable record.
         """
         turn = QueuedStoreWrite(self._queue, self.store)
+        commit: Commit = self._groups.commit if grouped else self.store.commit
+        if self.recorder.is_on:
+            commit = partial(self.commit_recorded, commit=commit, causes_of=causes_of)
         try:
-            return await self._commit_and_await_view(
-                plan, turn, self._groups.commit if grouped else self.store.commit
-            )
+            return await self._commit_and_await_view(plan, turn, commit)
         finally:
             await turn.leave_queue()
+
+    async def commit_recorded(
+        self, transaction: Transaction, commit: Commit, causes_of: CausesOfWrite | None = None
+    ) -> CommitResult:
+        """Await ``commit(transaction)``, and record it if a tracer looks."""
+        if not self.recorder.is_on:
+            return await commit(transaction)
+        write = self.changes.describe_write(self.view, transaction, causes_of)
+        try:
+            with self.recorder.working(f"{self.recorder.host} waits for a store", write.causes):
+                result = await commit(transaction)
+        except StoreError, asyncio.CancelledError:
+            write.record_failure("no answer")
+            raise
+        if result.succeeded:
+            write.record_success(result.revision)
+        else:
+            write.record_failure("refused, because another write came first")
+        return result
 
     async def _commit_and_await_view(self, plan: Plan, turn: QueuedStoreWrite, commit: Commit) -> int:
         try:

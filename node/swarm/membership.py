@@ -16,6 +16,7 @@ from shoal.kvstore.store import Compare, Put, Transaction
 from ..config import NodeConfig
 from ..errors import Failed
 from ..interfaces import Clock, ControlRpcTransport, Telemetry
+from ..model import steps
 from ..model.host_resources import HostResources
 from ..model.member import FormerNode, Member, NodeRecord
 from ..model.swarm import Dispatcher, SwarmRecord
@@ -28,6 +29,7 @@ from ..topology import SITE_LABEL
 from .probes import MemberProber
 from .reachability import PeerReachability
 from .roll_call import QuorumProber
+from .store_causes import StoreConnectionCauses
 
 RETRY_S = 0.2
 LEADERLESS_S = 15.0
@@ -87,6 +89,7 @@ class Membership:
         """Whether a partition keeps this node from a majority of the managers (chaos/majority_loss.py)."""
         self.unaware_managers: set[str] = set()
         """The hosts that were promoted while a partition cut them off. They have no vote yet."""
+        self.store_causes = StoreConnectionCauses(cache)
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
@@ -184,7 +187,8 @@ class Membership:
                 former = FormerNode(id=recorded.id, record=recorded)
                 operations.append(Put(keys.FORMER_NODES + former.id, encode(former)))
         as_seen = Compare(key, view.revision_of_key(key))
-        result = await self._cache.store.commit(Transaction((as_seen,), tuple(operations)))
+        transaction = Transaction((as_seen,), tuple(operations))
+        result = await self._cache.commit_recorded(transaction, self._cache.store.commit)
         if not result.succeeded:
             raise WriteOutcomeUnknown(f"the record of host {self.me.name} was changed at the same instant")
         self.record, self.lease, self._lease_s = record, lease, lease_s
@@ -204,11 +208,13 @@ class Membership:
                     await self.register_as_member(granted_s)
                     telemetry.emit("member.joined", node=self.me.name)
             except LeaseExpired:
+                self._cache.recorder.adopt(self.store_causes.of_comeback())
                 telemetry.emit("member.lapsed", node=self.me.name)
                 self.lease = 0
             except (StoreUnavailable, WriteOutcomeUnknown) as error:
                 if not is_store_down:  # log once per outage, not per retry
-                    telemetry.emit("member.store_away", node=self.me.name, reason=str(error))
+                    with self._cache.recorder.acting_for(self.store_causes.of_outage()):
+                        telemetry.emit("member.store_away", node=self.me.name, reason=str(error))
                 is_store_down = True
                 await clock.sleep(RETRY_S)
         telemetry.emit("member.removed", node=self.me.name)
@@ -218,6 +224,8 @@ class Membership:
         """Revoke this node's lease, so that the other nodes see at once that it is gone."""
         if self.lease:
             lease, self.lease = self.lease, 0
+            provides = (self.store_causes.lease_fact,)
+            self._cache.recorder.record("call", "gRPC LeaseRevoke", peer=steps.ETCD, provides=provides)
             try:
                 await self._cache.store.revoke(lease)
             except StoreError:

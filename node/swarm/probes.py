@@ -118,6 +118,7 @@ class MemberProber:
                 self._woken.clear()
                 await self._woken.wait()
             await clock.sleep(PROBE_INTERVAL_S)
+            self._cache.recorder.adopt(())  # no command has caused a heartbeat
             members = self._choose_members(rng)
             self._is_looked_at = False
             for other in members:

@@ -20,13 +20,16 @@ That also holds on the side of a partition that has lost the store, or half of t
 import asyncio
 import itertools
 import random
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from enum import Enum, auto
 
 from shoal.system.machine import timeouts
 
 from ..interfaces import Clock, ConnectionRefused, ControlRpcTransport, NodeCutOff, NodeUnreachable, Telemetry
+from ..model.causes import joined
 from ..model.member import Member
+from ..model.steps import Causes, Wait
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from .sizes import FULL_SPEED_MEMBERS_MAX, RELAYS
@@ -93,7 +96,11 @@ class PeerReachability:
         self._unreported: list[tuple[str, str]] = []
         """Events with the names of their members."""
         self._calls = asyncio.Semaphore(CALLS_AT_ONCE), asyncio.Semaphore(CALLS_AT_ONCE_IF_LARGE)
+        self.causes_of_loss: Callable[[str], Causes] = lambda name: ()
+        self.causes_of_return: Callable[[str], Causes] = lambda name: ()
+        """Tell a trace why a member does not answer, and why it answers again."""
         cache.listeners.append(self._forget_departed_members)
+        cache.recorder.wait_sources.append(self._list_waits)
 
     @property
     def _is_large(self) -> bool:
@@ -144,7 +151,8 @@ class PeerReachability:
         if name in self.unreachable:
             del self.unreachable[name]
             self._is_healing = True
-            self._announce("member.reachable", name)
+            with self._explain(f"reaches {name} again", self.causes_of_return(name)):
+                self._announce("member.reachable", name)
 
     def _record_indirect_answer(self, name: str) -> None:
         was_noticed, was_notified = name in self._noticed, name in self._notified
@@ -165,7 +173,18 @@ class PeerReachability:
             self._misses[name] += 1
             if self._misses[name] >= MISSES_MAX:
                 self.unreachable[name] = None
-                self._announce("member.unreachable", name)
+                text = f"gives {name} up after {MISSES_MAX} rounds of checks without an answer"
+                with self._explain(text, self.causes_of_loss(name)):
+                    self._announce("member.unreachable", name)
+
+    def _explain(self, text: str, causes: Causes) -> AbstractContextManager[None]:
+        recorder = self._cache.recorder
+        return recorder.acting_for(recorder.record("note", text, causes=causes))
+
+    def _list_waits(self) -> Iterator[Wait]:
+        for name in self._misses.keys() - self.unreachable.keys():
+            if self._misses[name] or self.is_cut_off(name):
+                yield Wait(f"{self._node} checks whether {name} answers", self.causes_of_loss(name))
 
     def _announce(self, event: str, name: str) -> None:
         if not self._is_large:
@@ -315,6 +334,8 @@ class PeerReachability:
         """Call a member, record whether it answers, and return the ``suspects`` that it does not reach."""
         if (member := self._cache.view.members.get(name)) is None:
             return NoAnswer.MAYBE_SLOW
+        if self._cache.recorder.is_on:  # each call has a task of its own
+            self._cache.recorder.adopt(joined(*map(self.causes_of_loss, suspects or [name])))
         try:
             async with timeouts.timeout(2 * TIMEOUT_S if suspects else TIMEOUT_S):
                 answer = await self._control.check_suspects(

@@ -45,7 +45,7 @@ SECTIONS = {
     },
     "Watch the network": {
         "web": "Show a cluster or a simulated run in the browser.",
-        "trace": "Follow a ping or a connection, hop by hop.",
+        "trace": "Follow a packet, or all that a command causes.",
         "capture": "Capture the packets of all hosts for Wireshark.",
         "tables": "Show the forwarding tables of a host.",
         "drops": "Show which packets were dropped, and why.",

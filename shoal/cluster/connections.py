@@ -7,6 +7,7 @@ from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdFailed, find_binary
 from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_simulated, operator_certificates
+from shoal.cluster.trace_notes import own_mark
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
@@ -28,10 +29,12 @@ def connect_node(
 ) -> NodeClient:
     """Connect to a node over gRPC. Raises Unavailable if the certificate cannot be read."""
     if is_simulated(config):
-        return NodeClient(f"unix:{config.directory / RPC_SOCKET}", timeout_s)
-    return NodeClient(
-        f"{config.underlay_address}:{config.control_port}", timeout_s, _load_client_credentials(config), is_up
-    )
+        client = NodeClient(f"unix:{config.directory / RPC_SOCKET}", timeout_s)
+    else:
+        address = f"{config.underlay_address}:{config.control_port}"
+        client = NodeClient(address, timeout_s, _load_client_credentials(config), is_up)
+    client.trace_mark = own_mark()
+    return client
 
 
 def connect_store(cluster: Cluster) -> EtcdStore:

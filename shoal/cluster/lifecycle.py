@@ -42,6 +42,7 @@ from shoal.cluster.supervisor_client import check_started
 from shoal.cluster.supervisor_client import send_supervisor_command as send_supervisor_command
 from shoal.cluster.supervisor_process import Progress as Progress
 from shoal.cluster.supervisor_process import end_processes, start_supervisor
+from shoal.cluster.trace_notes import noting_power_change
 from shoal.system.advice.suggestions import suggested_command
 from shoal.system.machine import durable_files, timeouts
 lazy from shoal.cluster.hosts.host import open_host
@@ -277,14 +278,15 @@ def _delete_claimed(name: str) -> None:
 
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    with closing(open_host(require_running_cluster(name), node)) as host:
+    cluster = require_running_cluster(name)
+    with closing(open_host(cluster, node)) as host, noting_power_change(cluster, node, "restart"):
         host.power.restart()
 
 
 def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
     """Kill, freeze or resume a node. Raises ClusterError if it is not running."""
     cluster = require_running_cluster(cluster_name)
-    with closing(open_host(cluster, node)) as host:
+    with closing(open_host(cluster, node)) as host, noting_power_change(cluster, node, verb):
         if cluster.is_simulated:
             if was_running := cluster.node_by_name(node).is_alive:
                 send_supervisor_command(cluster, command=verb, node=node)
@@ -296,6 +298,6 @@ def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill"
             was_running = result == "killed"
         else:
             was_running = host.power.freeze() if verb == "pause" else host.power.resume()
-    if not was_running:
-        again = suggested_command(f"restart {node}", cluster_name)
-        raise ClusterError(f'{node} is not running: start it with "{again}"')
+        if not was_running:
+            again = suggested_command(f"restart {node}", cluster_name)
+            raise ClusterError(f'{node} is not running: start it with "{again}"')

@@ -17,6 +17,8 @@ from ...chaos.table import ActiveFault, FaultCount
 from ...errors import Failed, InvalidParameter, TimedOut, Unavailable
 from ...interfaces import Clock, Telemetry, Timer
 from ...keeper.clocks import kernel_supports_clock_faults
+from ...model import steps
+from ...model.causes import StepRecorder
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
 from ...topology import Topology
@@ -62,6 +64,7 @@ class ChaosService:
     _containers: Callable[[], Iterable[ContainerRecord]]
     _connect_to_followers: Callable[[], None] | None = None
     _change_links: Callable[[Topology], None] | None = None
+    recorder: StepRecorder = field(default_factory=StepRecorder)
     _ends: dict[str, Timer] = field(init=False, default_factory=dict)
     """Timers by fault id: each emits an event when its fault ends by itself."""
 
@@ -76,6 +79,7 @@ class ChaosService:
                 if not await self._wait_until_fault_applies(fault):
                     response.warning = BYPASSED
                 return response
+            self._record_injection(fault, context)
             self._telemetry.emit(
                 "fault.injected",
                 fault=fault.id,
@@ -92,6 +96,36 @@ class ChaosService:
             )
             response.warning = warning if await self._wait_until_fault_applies(fault) else BYPASSED
         return response
+
+    def _record_injection(self, fault: Fault, context: Any) -> None:
+        if not self.recorder.is_on:
+            return
+        host, scope = self.recorder.host, fault.scope
+        fields = {
+            "fault": fault.kind.describe(),
+            "peers": ",".join(scope.peers),
+            "planes": ",".join(scope.planes),
+            "containers": ",".join(scope.containers),
+        }
+        facts = [steps.fault_begins(host, fault.id)]
+        if Plane.CONTROL in scope.planes and fault.kind.stops_all_traffic(fault.start, fault.start):
+            facts += [steps.falls_silent(host, peer) for peer in scope.peers or ["all"]]
+        self._record_call("Inject", context, fields, facts, f"fault.{fault.id}")
+
+    def _record_call(
+        self, method: str, context: Any, fields: dict[str, str], facts: list[str], default_mark: str
+    ) -> None:
+        """Record a user's call as the cause of what follows. The page also shows those without a mark."""
+        mark = dict(context.invocation_metadata() or ()).get(steps.MARK_HEADER) or default_mark
+        step = self.recorder.record(
+            "request",
+            f"gRPC {method}",
+            causes=(steps.marked(mark),),
+            peer=steps.USER,
+            fields={name: value for name, value in fields.items() if value},
+            provides=tuple(facts),
+        )
+        self.recorder.adopt(step)
 
     async def _wait_until_fault_applies(self, fault: Fault) -> bool:
         """Wait until a newly injected fault also applies to fast path traffic. Returns False on timeout."""
@@ -126,6 +160,9 @@ class ChaosService:
         every = [fault.id for fault in visible]
         witnessed = {fault.id for fault in visible if fault.scope.is_witness}
         healed = self._table.end_faults(every if request.all else request.fault_ids, now)
+        if self.recorder.is_on and (shown := [fault for fault in healed if not is_hidden(fault)]):
+            facts = [steps.fault_ends(self.recorder.host, fault) for fault in shown]
+            self._record_call("Heal", context, {"faults": ",".join(shown)}, facts, f"heal.{shown[0]}")
         for fault_id in healed:
             if fault_id in self._ends:
                 self._ends.pop(fault_id).cancel()
@@ -164,4 +201,12 @@ class ChaosService:
 
     def _on_fault_ended(self, fault_id: str) -> None:
         self._ends.pop(fault_id, None)
-        self._telemetry.emit("fault.ended", fault=fault_id)
+        host = self.recorder.host
+        step = self.recorder.record(
+            "note",
+            "the fault's time is over",
+            causes=(steps.fault_begins(host, fault_id),),
+            provides=(steps.fault_ends(host, fault_id),),
+        )
+        with self.recorder.acting_for(step):
+            self._telemetry.emit("fault.ended", fault=fault_id)

@@ -22,6 +22,7 @@ from ...model.capture import CapturedFrames, CaptureFilter
 from ...model.flows import CountingRequest
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, NodeStatus, SegmentTables
+from ...model.steps import MARK_HEADER, StepReport
 from ...rpc.v1 import (
     chaos_pb2,
     chaos_pb2_grpc,
@@ -81,6 +82,8 @@ class NodeClient:
         self.address = address
         self.has_own_clock = not address.startswith(("127.", "unix:"))
         self._timeout_s = timeout_s
+        self.trace_mark = ""
+        """The mark of the traced command that makes the calls, if it is one (model/steps.py)."""
         self.is_up = is_up or (lambda: False)
         ping_s = timeouts.HANG_S if is_up else PING_S
         self._channel = connect(
@@ -110,6 +113,8 @@ class NodeClient:
     async def _call_rpc(self, method: Callable[..., Awaitable[Any]], request: Any) -> Any:
         with convert_grpc_status_to_errors(self.address):
             async with self._call_timeout():
+                if self.trace_mark:
+                    return await method(request, metadata=((MARK_HEADER, self.trace_mark),))
                 return await method(request)
 
     @asynccontextmanager
@@ -208,6 +213,14 @@ class NodeClient:
         response = await self._call_rpc(self._inspection.Overview, request)
         faults = tuple(parse_active_fault(fault) for fault in response.faults)
         return msgspec.json.decode(response.overview, type=prepared(Overview)), faults, response.now
+
+    async def fetch_steps(self, session: str, *, with_heartbeats: bool, is_last: bool) -> StepReport:
+        """Return what the node has recorded since the last call of a session, which the first one begins."""
+        request = inspection_pb2.StepsRequest(
+            session=session, with_heartbeats=with_heartbeats, is_last=is_last
+        )
+        response = await self._call_rpc(self._inspection.Steps, request)
+        return msgspec.json.decode(response.report, type=prepared(StepReport))
 
     async def forwarding_tables(self, segment: str = "") -> tuple[SegmentTables, ...]:
         """Return the forwarding tables of a network segment, or of all if none is named. Raises NotFound."""

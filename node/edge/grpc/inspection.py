@@ -23,6 +23,7 @@ from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, FastPathStatus
 from ...observe.captures import Capture, PacketCaptureManager
 from ...observe.status import NodeStatusReader
+from ...observe.step_reports import StepReporter
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...rpc.v1 import log_pb2
 from ..telemetry.event_log import TelemetryEventLogger
@@ -36,6 +37,8 @@ from .messages import (
 )
 
 OBSERVERS_MAX = 16
+SESSION_IDLE_S = 120.0
+"""A host stops recording for a tracer that has not asked for so long."""
 CAPTURE_PAUSE_S = 0.05
 """How long frames are collected before they are sent."""
 SILENT_PAUSES_MAX = 2
@@ -65,7 +68,25 @@ class InspectionService:
     _overview: Callable[[CountingRequest | None], Overview]
     _fast_path: Callable[[], FastPathStatus] | None = None
     _broker_problem: Callable[[], str] = lambda: ""
+    steps: StepReporter | None = None
     _observers: int = 0
+
+    async def Steps(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        async with convert_errors_to_grpc_status(context):
+            if self.steps is None:
+                raise Unavailable("this host records no steps")
+            recorder, name = self.steps.recorder, request.session
+            is_first = name not in recorder.sessions
+            session = recorder.open_session(name) if is_first else recorder.sessions[name]
+            session.wants_heartbeats = request.with_heartbeats
+            report = self.steps.take_report(session, is_first=is_first)
+            session.keep()
+            if request.is_last:
+                recorder.close_session(name)
+            else:  # in real time, also in a simulated cluster
+                end = asyncio.get_running_loop().call_later(SESSION_IDLE_S, recorder.close_session, name)
+                session.keep = end.cancel
+        return rpc.StepsResponse(report=msgspec.json.encode(report))
 
     async def Overview(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         now = self._clock.now()

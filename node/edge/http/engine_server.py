@@ -15,6 +15,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
+from weakref import WeakKeyDictionary
 
 from aiohttp import WSMsgType, web
 
@@ -30,9 +31,11 @@ from ...api.http import (
     json_response,
 )
 from ...errors import Forbidden, InvalidParameter
+from ...model.steps import MARK_HEADER
 from ..sockets import unix_socket
 from ..tls.authorization import authorize_engine_api_client
 from ..tls.transport import TlsTransport
+from ..trace_marks import mark_of_peer
 from . import access_control
 from .access_control import tls_server_context
 from .hijack import AlreadySentResponse, hijack_connection
@@ -91,6 +94,10 @@ class HttpServer:
         self._stopping = asyncio.Event()
         self._working: dict[asyncio.Task[Answer], None] = {}
         """Requests that are being answered, whether or not their client is still there."""
+        self.is_traced: Callable[[], bool] = lambda: False
+        """Says whether a tracer looks at the host, so that requests need the marks of their commands."""
+        self._marks: WeakKeyDictionary[asyncio.Task[None], str] = WeakKeyDictionary()
+        """The marks of the connections, by the task that serves each."""
 
     async def start(self) -> None:
         """Start to listen. Raises OSError, with a message that names the path or address."""
@@ -180,6 +187,8 @@ class HttpServer:
         asked = Request.from_request_target(request.method, request.raw_path, request.headers, b"")
         if self._names_clients and not request.remote and (connection := request.get_extra_info("socket")):
             asked = replace(asked, client_pid=unix_socket.peer_pid(connection))
+        if self.is_traced() and (mark := self._find_mark(request)):
+            asked = replace(asked, headers={**asked.headers, MARK_HEADER: mark})
         if self._app.streams_request_body(asked):
             return await self._respond_to_request(request, replace(asked, pieces=_body_chunks(request)))
         try:
@@ -190,6 +199,14 @@ class HttpServer:
         if body is None:
             return _error_response(413, f"the body of the request has more than {BODY_BYTES_MAX} bytes")
         return await self._respond_to_request(request, replace(asked, body=body))
+
+    def _find_mark(self, request: web.BaseRequest) -> str:
+        if mark := request.headers.get(MARK_HEADER):
+            self._marks[request.task] = mark
+        elif request.task not in self._marks:
+            connection = None if request.remote else request.get_extra_info("socket")
+            self._marks[request.task] = mark_of_peer(connection) if connection else ""
+        return self._marks[request.task]
 
     async def _respond_to_request(self, request: web.BaseRequest, asked: Request) -> web.StreamResponse:
         answer = await self._run_request_handler(asked)

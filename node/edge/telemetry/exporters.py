@@ -5,6 +5,7 @@ Prometheus asks.
 """
 
 import asyncio
+from functools import partial
 
 import msgspec
 
@@ -12,6 +13,7 @@ from ...agent import Agent
 from ...config import NodeConfig
 from ...interfaces import Clock
 from ...model.metrics import NodeMetrics
+from ...model.telemetry import topic
 from ...observe import metrics
 from ...tasks import TaskScope
 from ..sockets.underlay import UdpUnderlay
@@ -38,6 +40,11 @@ class TelemetryExporter:
         if self._mqtt is not None and not self.log.is_suppressed(event):
             self._mqtt.emit(event, **fields)
 
+    def _topic_of(self, config: NodeConfig, event: str) -> str | None:
+        if self.log.is_suppressed(event):
+            return None
+        return topic(config.cluster, config.name, f"events/{event.partition('.')[0]}") if self._mqtt else ""
+
     async def start(self, agent: Agent, underlay: UdpUnderlay, *, is_broker_pending: bool = False) -> None:
         """Start the MQTT publisher and the Prometheus endpoint, if configured. Raises Unavailable.
 
@@ -58,6 +65,7 @@ class TelemetryExporter:
 
         agent.tasks.start(metrics.report_growing_drop_counters(agent.metrics, agent.telemetry), "watch")
         config = agent.config
+        agent.recorded_events.topic_of = partial(self._topic_of, config)
         if self._mqtt is not None:
             self._mqtt.reporter.set_node_identity(config)
             if is_broker_pending:

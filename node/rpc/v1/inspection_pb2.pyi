@@ -7,6 +7,22 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class StepsRequest(_message.Message):
+    __slots__ = ("session", "with_heartbeats", "is_last")
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    WITH_HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
+    IS_LAST_FIELD_NUMBER: _ClassVar[int]
+    session: str
+    with_heartbeats: bool
+    is_last: bool
+    def __init__(self, session: _Optional[str] = ..., with_heartbeats: _Optional[bool] = ..., is_last: _Optional[bool] = ...) -> None: ...
+
+class StepsResponse(_message.Message):
+    __slots__ = ("report",)
+    REPORT_FIELD_NUMBER: _ClassVar[int]
+    report: bytes
+    def __init__(self, report: _Optional[bytes] = ...) -> None: ...
+
 class OverviewRequest(_message.Message):
     __slots__ = ("count_for_s", "published_ports", "ended_after")
     COUNT_FOR_S_FIELD_NUMBER: _ClassVar[int]

@@ -65,6 +65,11 @@ class InspectionServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.FromString,
                 _registered_method=True)
+        self.Steps = channel.unary_unary(
+                '/node.rpc.v1.InspectionService/Steps',
+                request_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.StepsRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.StepsResponse.FromString,
+                _registered_method=True)
 
 
 class InspectionServiceServicer:
@@ -115,6 +120,14 @@ class InspectionServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Steps(self, request, context):
+        """Steps returns what the node's control plane has done since the last call of a session, with the causes.
+        The node records only from a session's first call to its last. UNAVAILABLE if there are too many sessions.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_InspectionServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -147,6 +160,11 @@ def add_InspectionServiceServicer_to_server(servicer, server):
                     servicer.Overview,
                     request_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.SerializeToString,
+            ),
+            'Steps': grpc.unary_unary_rpc_method_handler(
+                    servicer.Steps,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_inspection__pb2.StepsRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_inspection__pb2.StepsResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -312,6 +330,33 @@ class InspectionService:
             '/node.rpc.v1.InspectionService/Overview',
             node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_inspection__pb2.OverviewResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Steps(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.InspectionService/Steps',
+            node_dot_rpc_dot_v1_dot_inspection__pb2.StepsRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_inspection__pb2.StepsResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -20,8 +20,10 @@ from shoal.cluster.hosts import members, protocol, relay
 from shoal.cluster.hosts.client import describe_unreachable_host
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import Cluster, ClusterError, load
+from shoal.cluster.trace_notes import is_traced
 from shoal.kvstore.errors import StoreError
 from shoal.node.edge.sockets import unix_socket
+from shoal.node.edge.trace_marks import mark_of_peer, with_mark_header
 from shoal.system.machine import descriptor_limit, timeouts
 
 POLL_S = 2.0
@@ -86,12 +88,24 @@ class Gateway:
             self._engines.pop(node).close()
         for node in configs.keys() - self._engines.keys():
             configs[node].directory.mkdir(mode=0o700, exist_ok=True)
-            serve = partial(relay.relay_engine_api, connect=partial(self._connect_to_engine, node))
+            serve = partial(self._relay_to_engine, node)
             self._engines[node] = await asyncio.start_unix_server(
                 partial(relay.handle_connection, serve),
                 sock=unix_socket.listen(configs[node].socket_path),
                 backlog=relay.CONNECTIONS_MAX,
             )
+
+    async def _relay_to_engine(self, node: str, client: relay.Stream) -> None:
+        """Relay a connection. The host cannot see its process, so it is told the mark of a traced command."""
+
+        async def connect() -> relay.Stream:
+            engine = await self._connect_to_engine(node)
+            if mark:
+                await engine.write(with_mark_header(await client.read(), mark))
+            return engine
+
+        mark = mark_of_peer(client.writer.get_extra_info("socket")) if is_traced(self._cluster) else ""
+        await relay.relay_engine_api(client, connect)
 
     async def _connect_to_engine(self, node: str) -> relay.Stream:
         """Connect to a host's Engine API, at its new address if it has moved. Raises ClusterError."""

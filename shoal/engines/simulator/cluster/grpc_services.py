@@ -60,10 +60,12 @@ async def serve(driver: SimulationDriver, agent: Agent, log: TelemetryEventLogge
         clock,
         agent.telemetry,
         agent.container_records.all_newest_first,
+        recorder=agent.recorder,
     )
     inspection = InspectionService(
         agent.status, checker_state, agent.faults, clock, lambda: 0, agent.captures, agent.overview.read
     )
+    inspection.steps = agent.steps
     server = grpc.aio.server(options=OPTIONS, maximum_concurrent_rpcs=CALLS_MAX)
     add_ChaosServiceServicer_to_server(faults, server)
     add_InspectionServiceServicer_to_server(inspection, server)

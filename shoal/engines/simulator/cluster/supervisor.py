@@ -157,6 +157,7 @@ class SimulatedClusterSupervisor:
                 self._cluster.name, name, SimulatedEngineApiProxy(self._driver, name, self._recording)
             )
             engine = HttpServer(api, config.socket_path)
+            engine.is_traced = lambda: (now := world.hosts[name].agent) is not None and now.recorder.is_on
             await engine.start()
             self._engines[name].push_async_callback(engine.stop)
         if agent is not None and not world.is_frozen(name):
@@ -189,7 +190,8 @@ class SimulatedClusterSupervisor:
                 command = parse_supervisor_command(await reader.read(COMMAND_BYTES_MAX))
                 async with self._one_at_a_time:
                     await self._execute_command(command)
-                writer.write(msgspec.json.encode({"now_s": self._driver.simulation.elapsed_virtual_seconds}))
+                clock = self._driver.simulation.world.clock
+                writer.write(msgspec.json.encode({"now_s": clock.now(), "wall_s": clock.wall()}))
             except (ClusterError, NodeError, OSError) as error:
                 writer.write(msgspec.json.encode({"error": str(error)}))
 

@@ -1,0 +1,77 @@
+"""Records the Engine API requests of a traced command, and their responses (model/causes.py).
+
+Of the query and the body, only the fields that are named here are recorded, and never a value that may be
+secret.
+"""
+
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
+
+from ..errors import InvalidParameter
+from ..model import steps
+from ..model.causes import StepRecorder
+from ..model.telemetry import truncate_text
+from ..state.key_words import MASK
+from .http import Answer, Request, Response
+
+QUERY = ("name", "fromImage", "tag", "signal", "force")
+BODY = {
+    "name": ("Name",),
+    "image": ("Image",),
+    "network": ("HostConfig", "NetworkMode"),
+    "driver": ("Driver",),
+    "container": ("Container",),
+    "task image": ("TaskTemplate", "ContainerSpec", "Image"),
+    "replicas": ("Mode", "Replicated", "Replicas"),
+    "availability": ("Availability",),
+    "role": ("Role",),
+}
+MASKED = {"data": ("Data",), "token": ("JoinToken",), "password": ("password",), "key": ("UnlockKey",)}
+ENVIRONMENTS = (("Env",), ("TaskTemplate", "ContainerSpec", "Env"))
+VARIABLES_MAX = 8
+
+
+async def record_exchange(
+    recorder: StepRecorder,
+    request: Request,
+    name_of: Callable[[str], str],
+    handle: Callable[[], Awaitable[Answer]],
+) -> Answer:
+    """Await ``handle()`` as an effect of the request's mark, if it has one. ``name_of`` names an id."""
+    mark, causes = request.headers.get(steps.MARK_HEADER, ""), ()
+    if steps.MARK.fullmatch(mark):
+        path = "/".join(f"<{name}>" if (name := name_of(part)) else part for part in request.path.split("/"))
+        causes = recorder.record(
+            "request",
+            truncate_text(f"{request.method} {path}"),
+            causes=(steps.marked(mark),),
+            peer=steps.USER,
+            fields={name: truncate_text(value) for name, value in _fields(request, name_of)},
+        )
+    with recorder.acting_for(causes):
+        answer = await handle()
+    status = answer.status if isinstance(answer, Response) else 200
+    recorder.record("response", str(status), causes=causes, peer=steps.USER)
+    return answer
+
+
+def _fields(request: Request, name_of: Callable[[str], str]) -> Iterator[tuple[str, str]]:
+    yield from ((name, request.query[name]) for name in QUERY if request.query.get(name))
+    try:
+        body = request.json_body()
+    except InvalidParameter:
+        return
+    for name, path in BODY.items():
+        if (value := _at(body, path)) not in (None, "", "default") and isinstance(value, str | int):
+            yield name.removeprefix("task "), name_of(str(value)) or str(value)
+    yield from ((name, MASK) for name, path in MASKED.items() if _at(body, path))
+    for path in ENVIRONMENTS:
+        if isinstance(variables := _at(body, path), list) and variables:
+            shown = [f"{str(variable).partition('=')[0]}={MASK}" for variable in variables[:VARIABLES_MAX]]
+            yield "env", ",".join(shown + ["..."] * (len(variables) > VARIABLES_MAX))
+
+
+def _at(value: Any, path: tuple[str, ...]) -> Any:
+    for name in path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
