@@ -250,9 +250,9 @@ def _remove_peer_entries(subnetwork: OverlaySubnetState, peer: RemoteEndpointAdd
 
 def _record_row(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddresses, *, is_added: bool) -> None:
     if (recorder := active_recorder()) is not None:
-        entry = f"{peer.address.partition('/')[0]} (MAC {peer.mac})"
+        network, address = subnetwork.segment.name, peer.address.partition("/")[0]
         host = recorder.host_at(peer.underlay_address) or peer.underlay_address
-        recorder.record_row("forwarding", subnetwork.segment.name, entry, host, is_added=is_added)
+        recorder.record_row("forwarding", network, address, host, is_added=is_added, mac=peer.mac)
 
 
 def _subnet_index(network: NetworkRecord, address: str) -> int:

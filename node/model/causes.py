@@ -125,9 +125,11 @@ class StepRecorder:
                 session.left_out += 1
         return (identity,)
 
-    def record_row(self, table: str, network: str, entry: str, value: str, *, is_added: bool) -> None:
+    def record_row(
+        self, table: str, network: str, entry: str, value: str, *, is_added: bool, **more: str
+    ) -> None:
         """Record that a row appears in a table of a network, or leaves it."""
-        fields = {"table": table, "network": network, "entry": entry, "value": value}
+        fields = {"table": table, "network": network, "entry": entry, "value": value, **more}
         self.record("row", "add" if is_added else "remove", fields=fields)
 
     def adopt(self, causes: Causes) -> None:

@@ -132,7 +132,7 @@ class RecordedCalls:
         fields: dict[str, str],
         describe: Callable[[Answer], str],
     ) -> Answer:
-        recorder, outcome = self._recorder, "not awaited any more"
+        recorder, outcome = self._recorder, "no answer needed any more"
         causes = current_causes() or ((steps.HEARTBEAT,) if recorder.wants_heartbeats else ())
         at, peer = recorder.wall(), self._name_of(address) or address
         try:

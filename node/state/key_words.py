@@ -20,6 +20,7 @@ from ..model.service import (
     TaskStatusRecord,
 )
 from ..model.swarm import SwarmRecord
+from ..model.times import NEVER
 from . import keys
 from .records import Record
 from .view import View
@@ -66,7 +67,9 @@ class KeyWords:
         match content:
             case EndpointRecord():
                 addresses = [*content.addresses, *([f"MAC {content.mac}"] if content.mac else [])]
-                return ", ".join([f"on {content.node}", *addresses])
+                return ", ".join(
+                    [f"{'the balancer' if content.is_balancer else 'lives'} on {content.node}", *addresses]
+                )
             case NetworkRecord():
                 subnets = [subnet.subnet for subnet in content.used_subnets]
                 return ", ".join([content.driver, *subnets, *(f"VNI {vni}" for vni in content.vnis)])
@@ -74,7 +77,10 @@ class KeyWords:
                 return self._describe_service(content)
             case TaskRecord():
                 where = f"on {self.name_of(content.node) or content.node}" if content.node else "no host yet"
-                return f"{where}, desired state: {content.desired}"
+                is_delayed = content.desired == "ready" and content.run_after != NEVER
+                return (
+                    f"{where}, desired state: {content.desired}" + ", during the restart delay" * is_delayed
+                )
             case TaskStatusRecord(status=status):
                 return status.state
             case Member():

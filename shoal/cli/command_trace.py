@@ -21,8 +21,9 @@ from shoal.cluster.supervisor_client import send_supervisor_command
 from shoal.cluster.trace_notes import marked_environment
 from shoal.cluster.tracing.collector import StepCollector
 from shoal.cluster.tracing.entries import Entry, list_entries
-from shoal.cluster.tracing.lines import Line, count_plain_reads, describe_gaps, shorten_task_ids, tell
+from shoal.cluster.tracing.lines import describe_gaps, tell
 from shoal.cluster.tracing.story import Story
+from shoal.cluster.tracing.words import Line, shorten_ids
 from shoal.node.model import steps
 from shoal.system.advice.suggestions import CLUSTER_VARIABLE, docker_env_command
 from shoal.system.masking.known import known_secrets
@@ -54,7 +55,7 @@ def trace_command(cluster: Cluster, words: Sequence[str], options: TraceOptions)
     if story is None:
         return code
     entries = list_entries(story.steps.values(), known_secrets.mask_text)
-    unfinished = [shorten_task_ids(wait) for wait in story.waits]
+    unfinished = [shorten_ids(wait) for wait in story.waits]
     if options.as_json:
         print_json(
             {
@@ -128,7 +129,7 @@ async def _follow_effects(
         story.add_round(await collector.collect())
         quiet_rounds = quiet_rounds + 1 if story.is_settled else 0
         if story.waits:
-            set_status_line(f"Still tracing, until Ctrl-C: {shorten_task_ids(story.waits[0])}")
+            set_status_line(f"Still tracing, until Ctrl-C: {shorten_ids(story.waits[0])}")
     set_status_line("")
 
 
@@ -155,11 +156,13 @@ def _print_account(
         )
     if unfinished:
         notes.append(f"Not over yet: {'; '.join(unfinished[:HOSTS_NAMED_MAX])}. --for TIME watches longer.")
+    if cluster.is_simulated and any(entry.kind == "event" for entry in entries):
+        notes.append("A simulated cluster has no MQTT broker, so its hosts only log their events.")
     left_out = [] if options.with_heartbeats else ["heartbeats (--heartbeats)"]
-    if reads := count_plain_reads(entries):
-        left_out.append(f"{reads} {'requests' if reads > 1 else 'request'} that changed nothing (--json)")
+    if account.left_out:
+        left_out.append(f"{' and '.join(account.left_out)} (--json)")
     if left_out and account.lines:
-        notes.append(f"Left out: {', and '.join(left_out)}.")
+        notes.append(f"Left out: {'; '.join(left_out)}.")
     for note in notes:
         click.echo(note)
 

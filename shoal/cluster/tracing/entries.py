@@ -40,7 +40,7 @@ class Entry(msgspec.Struct, kw_only=True, omit_defaults=True):
 
 
 def list_entries(story: Iterable[Step], mask: Callable[[str], str] = str) -> list[Entry]:
-    """Return the entries by time, and each after its causes. ``mask`` hides secrets in the fields of events."""
+    """Return the entries by time, and each after its causes. ``mask`` hides the secrets in errors."""
     ordered = _in_causal_order(_without_unchanged_rows(story))
     entries: list[Entry] = []
     by_step: dict[str, Entry] = {}
