@@ -38,7 +38,8 @@ async def record_exchange(
     handle: Callable[[], Awaitable[Answer]],
 ) -> Answer:
     """Await ``handle()`` as an effect of the request's mark, if it has one. ``name_of`` names an id."""
-    mark, causes = request.headers.get(steps.MARK_HEADER, ""), ()
+    mark = request.headers.get(steps.MARK_HEADER, "")
+    causes: steps.Causes = ()
     if steps.MARK.fullmatch(mark):
         path = "/".join(f"<{name}>" if (name := name_of(part)) else part for part in request.path.split("/"))
         causes = recorder.record(

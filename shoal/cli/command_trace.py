@@ -160,7 +160,7 @@ def _print_account(
         notes.append("A simulated cluster has no MQTT broker, so its hosts only log their events.")
     left_out = [] if options.with_heartbeats else ["heartbeats (--heartbeats)"]
     if account.left_out:
-        left_out.append(f"{' and '.join(account.left_out)} (--json)")
+        left_out.append(f"{', and '.join(account.left_out)} (--json)")
     if left_out and account.lines:
         notes.append(f"Left out: {'; '.join(left_out)}.")
     for note in notes:

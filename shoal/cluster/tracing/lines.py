@@ -1,4 +1,4 @@
-"""Makes lines of a trace's entries, and joins or leaves out what repeats. The command and the page show these."""
+"""Makes lines of a trace's entries, and joins or leaves out what repeats, for the command and the page."""
 
 import re
 from collections import defaultdict
@@ -46,7 +46,7 @@ def tell(story: Story, entries: Sequence[Entry]) -> Account:
         notes.append("No host called another one for this: each learned of it from its own watch on etcd.")
     if len(lines) > LINES_MAX:
         notes.append(f"The last {len(lines) - LINES_MAX} steps are left out here, but --json has them.")
-    left_out = ["some keys and fields"] if is_brief else []
+    left_out = ["some keys, rows and events"] if is_brief else []
     if count := sum(entry.kind == "request" and entry.id in reads for entry in entries):
         left_out.append(f"{count} {'requests' if count > 1 else 'request'} that changed nothing")
     return Account(lines=lines[:LINES_MAX], notes=notes + describe_gaps(story), left_out=left_out)

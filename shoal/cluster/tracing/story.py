@@ -52,7 +52,7 @@ class Story:
                     self._keep(step)
             elif not self._claim(step):
                 self._put_aside(step)
-        self.gaps = latest.gaps | self.gaps
+        self.gaps |= latest.gaps
         self.waits = list(dict.fromkeys(self._list_waits(latest)))
         self.is_settled = not self.waits and count == len(self.steps) + self.left_out
 

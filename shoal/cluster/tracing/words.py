@@ -118,7 +118,8 @@ def word_rows(rows: Sequence[Entry], *, is_brief: bool) -> list[str]:
         shared, listed = (entry, value) if table == "balancer" else (value, entry)
         if "mac" in row.fields and not is_brief:
             listed += f" (MAC {row.fields['mac']})"
-        groups[row.text, table, network, shared].append(listed)
+        if not (is_brief and table == "forwarding" and network == "ingress"):
+            groups[row.text, table, network, shared].append(listed)
     worded = []
     for (action, table, network, shared), every in groups.items():
         start = f"{'+' if action == 'add' else '-'} {table} table of {network}:"
