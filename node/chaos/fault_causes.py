@@ -34,6 +34,7 @@ class FaultCauses:
                 TrafficAttributes(Plane.STORE, way) for way in (Direction.OUTGOING, Direction.INCOMING)
             ]
             faults = [fault for one in traffic for fault in self._table.faults_matching_traffic(one, now)]
+            faults = [*faults, *(cut for cut in self._table.partitions_of_hosts(now) if cut.cuts_store)]
         else:
             faults = faults_that_cut_off(self._table, party, now)
         if ids := list(dict.fromkeys(active.fault.id for active in faults if not active.fault.is_hidden)):
@@ -43,7 +44,7 @@ class FaultCauses:
 
     def of_return(self, party: str) -> Causes:
         """Return why etcd or another host answers again."""
-        ends = [steps.fault_ends(self._table.node, fault) for fault in self._cut_by.pop(party, ())]
+        ends = [steps.fault_ends(self._table.node, fault) for fault in self._cut_by.get(party, ())]
         return (*ends, steps.comes_back(party))
 
     def list_waits(self) -> Iterator[Wait]:

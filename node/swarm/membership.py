@@ -89,7 +89,7 @@ class Membership:
         """Whether a partition keeps this node from a majority of the managers (chaos/majority_loss.py)."""
         self.unaware_managers: set[str] = set()
         """The hosts that were promoted while a partition cut them off. They have no vote yet."""
-        self.store_causes = StoreConnectionCauses(cache)
+        self.store_causes = StoreConnectionCauses(cache, lambda: self.lacks_majority)
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:

@@ -99,6 +99,8 @@ class PeerReachability:
         self.causes_of_loss: Callable[[str], Causes] = lambda name: ()
         self.causes_of_return: Callable[[str], Causes] = lambda name: ()
         """Tell a trace why a member does not answer, and why it answers again."""
+        self._relayed: dict[str, None] = cache.recorder.new_table()
+        """The members that a third one has reached during a trace, which need not wait for them."""
         cache.listeners.append(self._forget_departed_members)
         cache.recorder.wait_sources.append(self._list_waits)
 
@@ -155,6 +157,8 @@ class PeerReachability:
                 self._announce("member.reachable", name)
 
     def _record_indirect_answer(self, name: str) -> None:
+        if self._cache.recorder.is_on:
+            self._relayed[name] = None
         was_noticed, was_notified = name in self._noticed, name in self._notified
         self.record_answer(name)
         if was_notified:
@@ -182,8 +186,10 @@ class PeerReachability:
         return recorder.acting_for(recorder.record("note", text, causes=causes))
 
     def _list_waits(self) -> Iterator[Wait]:
-        for name in self._misses.keys() - self.unreachable.keys():
-            if self._misses[name] or self.is_cut_off(name):
+        for name in self._cache.view.members:
+            if name == self._node or name in self.unreachable:
+                continue
+            if self._misses.get(name) or (name not in self._relayed and self.is_cut_off(name)):
                 yield Wait(f"{self._node} checks whether {name} answers", self.causes_of_loss(name))
 
     def _announce(self, event: str, name: str) -> None:

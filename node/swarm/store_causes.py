@@ -11,8 +11,8 @@ from ..state.store_cache import StoreCache
 class StoreConnectionCauses:
     """Keeps the cause of the last change of the connection to etcd."""
 
-    def __init__(self, cache: StoreCache) -> None:
-        self._cache, self._recorder = cache, cache.recorder
+    def __init__(self, cache: StoreCache, lacks_majority: Callable[[], bool]) -> None:
+        self._cache, self._recorder, self._lacks_majority = cache, cache.recorder, lacks_majority
         self.of_loss: Callable[[str], Causes] = lambda party: ()
         self.of_return: Callable[[str], Causes] = lambda party: ()
         self._last: dict[bool, Causes] = self._recorder.new_table()
@@ -33,7 +33,8 @@ class StoreConnectionCauses:
 
     def of_comeback(self) -> Causes:
         """Return why the host is back after its lease has ended."""
-        return self._last.get(True) or (steps.comes_back(self._recorder.host),)
+        # A renewal can reach etcd before the watch does.
+        return self._last.get(True) or (*self.of_return(steps.ETCD), steps.comes_back(self._recorder.host))
 
     def _on_connection_changed(self, is_connected: bool, _reason: str) -> None:
         causes = (self.of_return if is_connected else self.of_loss)(steps.ETCD)
@@ -44,7 +45,11 @@ class StoreConnectionCauses:
             text = "reaches etcd again, and asks for the changes that it has missed"
             step = self._recorder.record("note", text, causes=causes, withdraws=lease)
         else:
-            text = "loses etcd: it cannot renew its lease, and learns of no changes. Its containers run on"
+            reason = ", because it reaches no majority of the managers" if self._lacks_majority() else ""
+            text = (
+                f"loses etcd{reason}. Its containers run on, but it cannot renew its lease, "
+                "change the swarm, or learn of changes"
+            )
             step = self._recorder.record("note", text, causes=causes, provides=lease)
         self._last.clear()
         self._last[is_connected] = step

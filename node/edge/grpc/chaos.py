@@ -75,11 +75,11 @@ class ChaosService:
             response.fault_id = fault.id
             listed = self._table.list_active_faults(self._clock.now())
             response.cuts_store = any(seen.cuts_store for seen in listed if seen.fault.id == fault.id)
+            self._record_injection(fault, context)
             if fault.is_hidden or fault.scope.is_witness:
                 if not await self._wait_until_fault_applies(fault):
                     response.warning = BYPASSED
                 return response
-            self._record_injection(fault, context)
             self._telemetry.emit(
                 "fault.injected",
                 fault=fault.id,
@@ -98,7 +98,7 @@ class ChaosService:
         return response
 
     def _record_injection(self, fault: Fault, context: Any) -> None:
-        if not self.recorder.is_on:
+        if not self.recorder.is_on or fault.is_hidden:
             return
         host, scope = self.recorder.host, fault.scope
         fields = {
@@ -107,6 +107,9 @@ class ChaosService:
             "planes": ",".join(scope.planes),
             "containers": ",".join(scope.containers),
         }
+        if scope.is_witness:
+            fields = {"fault": "a partition, whose packets other hosts drop"}
+            self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._record_end, fault.id))
         facts = [steps.fault_begins(host, fault.id)]
         if Plane.CONTROL in scope.planes and fault.kind.stops_all_traffic(fault.start, fault.start):
             facts += [steps.falls_silent(host, peer) for peer in scope.peers or ["all"]]
@@ -199,14 +202,16 @@ class ChaosService:
         active = self._table.list_active_faults(self._clock.now(), with_witnessed=with_witnessed)
         return [seen for seen in active if not seen.fault.is_hidden]
 
-    def _on_fault_ended(self, fault_id: str) -> None:
+    def _record_end(self, fault_id: str) -> steps.Causes:
         self._ends.pop(fault_id, None)
         host = self.recorder.host
-        step = self.recorder.record(
+        return self.recorder.record(
             "note",
             "the fault's time is over",
             causes=(steps.fault_begins(host, fault_id),),
             provides=(steps.fault_ends(host, fault_id),),
         )
-        with self.recorder.acting_for(step):
+
+    def _on_fault_ended(self, fault_id: str) -> None:
+        with self.recorder.acting_for(self._record_end(fault_id)):
             self._telemetry.emit("fault.ended", fault=fault_id)

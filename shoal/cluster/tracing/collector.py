@@ -108,9 +108,7 @@ class StepCollector:
         result.reports[name] = answer
         result.steps += answer.steps
         self._leases[name] = answer.lease or self._leases.get(name, "")
-        if answer.left_out:
-            result.gaps[name] = "it had more steps than it can keep"
-        elif answer.is_first and self._has_begun:
+        if answer.is_first and self._has_begun:
             result.gaps[name] = "it has begun to record only after its start"
 
     async def _ask(self, entry: NodeEntry, *, is_last: bool = False) -> StepReport | str:

@@ -17,7 +17,8 @@ LINES_MAX = 400
 DETAILS_MAX = 12
 SHARED_S = 1.0
 """Hosts share a line only if they do the same within this time."""
-_READ = re.compile(r"(GET|HEAD) .*|POST .*/(wait|attach|resize)")
+_READ = re.compile(r"(GET|HEAD) .*|POST .*/(wait|attach|resize)|gRPC (Inject|Heal)")
+"""The requests that may change nothing. A host that a partition does not touch is only told of it."""
 
 
 class Account(msgspec.Struct, kw_only=True):

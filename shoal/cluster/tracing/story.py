@@ -53,6 +53,9 @@ class Story:
             elif not self._claim(step):
                 self._put_aside(step)
         self.gaps |= latest.gaps
+        for name, report in latest.reports.items():
+            if report.left_out:
+                self.gaps[name] = "it had more steps than it can keep"
         self.waits = list(dict.fromkeys(self._list_waits(latest)))
         self.is_settled = not self.waits and count == len(self.steps) + self.left_out
 

@@ -17,6 +17,14 @@ _CONTAINER_ID = re.compile(r"[0-9a-f]{12}")
 _SHOWN_IN_OWN_STORE = (keys.ENDPOINTS, keys.NETWORKS)
 _BOOKKEEPING = (keys.LAST_ADDRESS, keys.NETWORKS_GUARD, keys.SERVICES_GUARD, keys.TURNS)
 _HIDDEN_IN_EVENTS = ("id", "container", "topic", "revision", "node", "image", "planes", "peers", "direction")
+_IMPLIED_EVENTS = (
+    "network.connect",
+    "network.disconnect",
+    "fault.injected",
+    "fault.healed",
+    "member.store_away",
+)
+"""The events that only repeat another line."""
 _REASONS = {
     "gRPC Probe": "is a majority of the managers alive?",
     "gRPC LeaseRevoke": "ends its own lease",
@@ -88,7 +96,7 @@ def word_entry(entry: Entry, *, is_brief: bool) -> Line | None:
 
 def _word_event(entry: Entry, *, is_brief: bool) -> Line | None:
     channel, kind = "MQTT" if entry.target else "logs", entry.text.partition(".")[0]
-    if is_brief and entry.text in ("network.connect", "network.disconnect"):
+    if is_brief and entry.text in _IMPLIED_EVENTS:
         return None
     if not (is_brief and kind in ("container", "task")):
         return new_line(entry, f"{channel} {entry.text}{_word_fields(entry, _HIDDEN_IN_EVENTS)}")
