@@ -16,6 +16,7 @@ from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model import steps
 from shoal.node.model.steps import Step, StepReport
 from shoal.system.decoding import prepared
+from shoal.system.machine import timeouts
 
 TIMEOUT_S = 10.0
 ROUND_S = 1.0
@@ -89,7 +90,7 @@ class StepCollector:
         if not self._has_begun and self._calls:
             await asyncio.wait(self._calls.values())
         elif awaited:
-            await asyncio.wait(awaited, timeout=ROUND_S)
+            await asyncio.wait(awaited, timeout=ROUND_S * timeouts.timeout_scale_factor())
         for name, call in list(self._calls.items()):
             if call.done():
                 self._add_answer(result, name, self._calls.pop(name).result())

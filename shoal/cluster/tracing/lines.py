@@ -15,7 +15,7 @@ ROOMY_LINES = 40
 """A longer trace is told briefly: hosts share more lines, and the details that say least are left out."""
 LINES_MAX = 400
 DETAILS_MAX = 12
-SHARED_S = 1.0
+SHARED_S = 0.25
 """Hosts share a line only if they do the same within this time."""
 _READ = re.compile(r"(GET|HEAD) .*|POST .*/(wait|attach|resize)|gRPC (Inject|Heal)")
 """The requests that may change nothing. A host that a partition does not touch is only told of it."""
@@ -75,7 +75,7 @@ def _plain_reads(entries: Sequence[Entry]) -> set[int]:
     requests = [entry for entry in entries if entry.kind == "request"]
     reads = {entry.id for entry in requests if _READ.fullmatch(entry.text) and entry.id not in effective}
     if len(reads) == len(requests):
-        reads = {entry.id for entry in requests if entry.text.endswith("/_ping")}
+        return set()
     return reads | {entry.id for entry in entries if entry.kind == "response" and reads & {*entry.causes}}
 
 

@@ -67,7 +67,8 @@ def test_a_partition_is_followed_until_the_task_has_moved_and_so_is_its_healing(
     )
     assert "Not over yet" not in said
     said = sh("shoal trace -- shoal chaos heal")
-    assert_in_order(said, "reaches etcd again", "put members/node-2", "db is at", "container.die")
+    assert_in_order(said, "put members/node-2", "db is at", "container.die")
+    assert_in_order(said, "reaches etcd again", "watch event[^\n]*delete members/node-2")
 
 
 @pytest.mark.release
