@@ -23,6 +23,7 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         sys.path.insert(0, str(HERE.parent))  # the setting pythonpath would leave a ".." in every __file__
         # To name a test in tests/node/agent, pytest tries to import node.agent: a second copy of our code.
         sys.modules["node"] = sys.modules["kvstore"] = None
+        pytest.register_assert_rewrite("tests.contract")  # its contracts assert outside test files
         pluginmanager.import_plugin("tests.support.fixtures")
         pluginmanager.import_plugin("tests.support.collection")
         pluginmanager.import_plugin("tests.support.session")
