@@ -74,6 +74,12 @@ class FaultApplier:
         states[place] = self._links.pop(link, 0.0)
         self._shared[link] = states, place
 
+    def take_link_state_back(self, link: LinkKey) -> None:
+        """Move the state of a link out of shared memory, if it is there."""
+        if link in self._shared:
+            states, place = self._shared.pop(link)
+            self._links[link] = states[place]
+
     def store_link_state(self, traffic: TrafficAttributes, state: float) -> None:
         """Remember a number for this traffic's link and direction."""
         link = self.link_key(traffic)

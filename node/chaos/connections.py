@@ -88,6 +88,7 @@ class ConnectionTracker:
         self._has_fast_path = False
         self._tcp: dict[bytes, _ConnectionEntry] = {}
         self._others: dict[bytes, _ConnectionEntry] = {}
+        self._swept_at = 0.0
 
     def on_fault_started(self, number: int) -> None:
         """Record that a fault has started, so that connections opened from now on count as new for it.
@@ -179,6 +180,9 @@ class ConnectionTracker:
         """
         if tracked is None or tracked.opens is None:
             return
+        if now - self._swept_at >= IDLE_S:
+            self._swept_at = now
+            self._others = {key: one for key, one in self._others.items() if now - one.used_at < IDLE_S}
         table = self._tcp if tracked.opens.protocol == ipv4.PROTOCOL_TCP else self._others
         if len(table) >= 2 * CONNECTIONS_MAX:  # each connection has two keys
             for key in sorted(table, key=lambda key: table[key].used_at)[:CONNECTIONS_MAX]:

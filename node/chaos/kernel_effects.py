@@ -34,6 +34,9 @@ class Account(Protocol):
     def share_queue(self, queues: LinkQueueTimes, place: int) -> None:
         """Keep the queue of a bandwidth at this place from now on, where the fast path uses it too."""
 
+    def take_queue_back(self) -> None:
+        """Leave the place that share_queue() has named, which another account gets."""
+
 
 class OffloadedEffect(NamedTuple):
     """An effect that a node leaves to the kernel."""
@@ -64,6 +67,10 @@ class _FaultAccount:
     def share_queue(self, queues: LinkQueueTimes, place: int) -> None:
         if self.queue is not None:
             self.applier.share_link_state(self.queue, queues, place)
+
+    def take_queue_back(self) -> None:
+        if self.queue is not None:
+            self.applier.take_link_state_back(self.queue)
 
 
 class FaultOffloader:

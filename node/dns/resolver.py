@@ -43,6 +43,8 @@ QUERY_MAX_BYTES = 512
 _HEADER_BYTES = 12
 _QUESTION_TAIL_BYTES = 4
 _RECORDS_REMEMBERED_MAX = 4096
+_MESSAGES_REMEMBERED_MAX = 64
+"""A parsed message takes some kilobytes, and is needed only while its response is not remembered."""
 _QUERIES_REMEMBERED_MAX = 1024
 _REVERSE_SUFFIX = ".in-addr.arpa"
 _REVERSE_IPV6 = re.compile(r"((?:[0-9a-f]\.){32})ip6\.arpa")
@@ -264,7 +266,7 @@ def _split_into_name_and_network(name: str) -> Iterator[tuple[str, str]]:
         dot = name.rfind(".", 0, dot)
 
 
-@functools.lru_cache(_QUERIES_REMEMBERED_MAX)
+@functools.lru_cache(_MESSAGES_REMEMBERED_MAX)
 def _parse_query(body: bytes) -> dns.message.Message:
     """Parse a DNS query given without its two ID bytes. The result is cached, so do not mutate it."""
     return dns.message.from_wire(b"\0\0" + body)

@@ -101,6 +101,9 @@ class _LinkAccount:
     def share_queue(self, queues: LinkQueueTimes, place: int) -> None:
         """Do nothing, because the fast path uses the queue that the nodes share."""
 
+    def take_queue_back(self) -> None:
+        """Do nothing, for the same reason."""
+
 
 class LinkDirection:
     """Applies one direction of a link to the packets that this node puts on it, and counts those it gets."""

@@ -77,7 +77,7 @@ class ForwardingRequestBuilder:
         ends, destinations = self._wires.ends, self._wires.destinations
         isolated = permission.isolated if self._has_translations else {}
         allowed = {**permission.ports, **isolated}
-        self._cells.begin_statement()
+        self._cells.begin_statement(monotonic())
         ports = {}
         for index, end in ends.items():
             if end.port not in allowed:

@@ -40,8 +40,9 @@ class StressPlan:
     lasts_s: float
     users: int = 6
     nemeses: int = 2
-    promised_s: float = 12.0
-    """The time in which a living node must answer. Some requests are several changes of up to 4 s each."""
+    promised_s: float = 20.0
+    """The time in which a living node must answer. While its watch is stalled, for up to 15 s, each change
+    waits for 4 s. A restart has several changes for each network."""
 
 
 async def run_stress(

@@ -16,6 +16,8 @@ from ....model.delays import DelayTotals
 
 CELLS = 4096
 """For each node. Traffic whose effects find no cell takes the switchboard."""
+REUSED_AFTER_S = 300.0
+"""Until then, the cell of an effect that has ended can still count frames that wait for a slow link."""
 CHANGES = 0
 """Cell 0 belongs to no effect. Its first number grows whenever another cell changes."""
 
@@ -70,26 +72,36 @@ class CellTable:
         self._accounts: dict[int, Account] = {}
         self._read: dict[int, list[float]] = {}
         self._stated: set[Account] = set()
-        self._changes = 0.0
+        self._stated_until: dict[int, float] = {}
+        """By cell: when the last statement that had its account was replaced."""
+        self._changes = self._now = 0.0
 
-    def begin_statement(self) -> None:
-        """Let the cells of earlier statements be used again, if others run out."""
+    def begin_statement(self, now: float) -> None:
+        """Let the cells of earlier statements be used again: after a while, or if others run out."""
+        self._now = now
+        self._stated_until |= {self._cells[account]: now for account in self._stated}
         self._stated.clear()
 
     def cell_of(self, account: Account) -> int | None:
         """Return the cell of an account in the current statement; None if the statement has used them all."""
         if (cell := self._cells.pop(account, None)) is None:
-            if len(self._cells) < CELLS - 1:
-                cell = len(self._cells) + 1
-            elif (oldest := next(iter(self._cells))) not in self._stated:
-                cell = self._cells.pop(oldest)
-            else:
+            if (cell := self._take_free_cell()) is None:
                 return None
             self._accounts[cell], self._read[cell] = account, list(cell_at(self._numbers, cell))
             account.share_queue(self._numbers, cell * _FIELDS + Field.EMPTY_AT)
         self._cells[account] = cell
         self._stated.add(account)
         return cell
+
+    def _take_free_cell(self) -> int | None:
+        is_full = len(self._cells) == CELLS - 1
+        oldest = next(iter(self._cells), None)
+        if oldest is not None and oldest not in self._stated:
+            unused_s = self._now - self._stated_until[self._cells[oldest]]
+            if is_full or unused_s >= REUSED_AFTER_S:
+                oldest.take_queue_back()
+                return self._cells.pop(oldest)
+        return None if is_full else len(self._cells) + 1
 
     def account_at(self, cell: int) -> Account:
         """Return the account that has a cell."""
