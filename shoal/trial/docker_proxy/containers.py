@@ -33,6 +33,8 @@ from shoal.trial.docker_proxy.state import EngineState
 EXECS_MAX = 10_000
 """Each exec is remembered until its run of the tests ends. Further ones are refused, with a note."""
 _FILTERS_OF_HANDLES = ("id", "name", "label", "status")
+_HOOK_LABEL = "com.docker.compose.hook"
+"""Marks the container in which Compose runs a `pre_start` hook."""
 _STREAMS = ("AttachStdout", "AttachStderr")
 
 
@@ -79,7 +81,7 @@ class ContainerRoutes:
     async def create_container(self, request: Request) -> Answer:
         """Make a handle for a service of the project, and a real container for all else."""
         state, labels = self._state, request.json_body().get("Labels") or {}
-        if {PROJECT_LABEL, SERVICE_LABEL} <= labels.keys():
+        if {PROJECT_LABEL, SERVICE_LABEL} <= labels.keys() and _HOOK_LABEL not in labels:
             service, number = labels[SERVICE_LABEL], labels.get(NUMBER_LABEL, "")
             replica = int(number) if number.isdecimal() and labels.get(ONE_OFF_LABEL) != "True" else 0
             try:
