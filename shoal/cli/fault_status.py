@@ -8,7 +8,12 @@ from shoal.cluster.record import Cluster, ClusterError
 from shoal.node.model.status import NodeStatus
 lazy from shoal.cli.node_calls import try_node_calls
 lazy from shoal.node.chaos.table import ActiveFault
-lazy from shoal.scenario.schema.fault_text import NO_MAJORITY, describe_active_fault, with_site_names
+lazy from shoal.scenario.schema.fault_text import (
+    CUT_WHILE_AWAY,
+    NO_MAJORITY,
+    describe_active_fault,
+    with_site_names,
+)
 
 COLUMNS = ("FAULT", "ON", "WHAT", "SECONDS LEFT")
 
@@ -44,9 +49,7 @@ def _fault_json(cluster: Cluster, identity: str, seen_by: list[tuple[str, Active
             nodes_by_text.setdefault(text, []).append(node)
     first = seen_by[0][1].fault
     if not nodes_by_text:  # the hosts that drop its packets are dead, and get it back when they start
-        nodes_by_text["cut off, also after a restart"] = [
-            host for cut in first.scope.cuts for host in cut.hosts
-        ]
+        nodes_by_text[CUT_WHILE_AWAY] = [host for cut in first.scope.cuts for host in cut.hosts]
     return {
         "id": identity,
         "kind": type(first.kind).__name__,

@@ -110,6 +110,7 @@ def fault_time_spans(result: Result) -> Iterator[dict[str, Any]]:
             "number": number,
             "from": effect.at,
             "until": until,
+            "id": effect.id,
             "text": effect.what,
             "notes": notes,
             "details": effect.notes,

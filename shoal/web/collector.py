@@ -19,6 +19,7 @@ from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.overview import Overview
 from shoal.testbed.packets import FRAME_BYTES
 from shoal.web.durations import record_call_durations
+from shoal.web.fault_spans import FaultRecorder
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.load_samples import Sampling
 from shoal.web.recorder import NodeStateRecorder, State
@@ -131,6 +132,7 @@ class ClusterPoller:
         """
         if (version := _cluster_file_inode_and_mtime(self.cluster)) != self._record_version:
             self.cluster, self._record_version = load(self.cluster.name) or self.cluster, version
+        FaultRecorder(self._journal).record_lost_members(self.cluster.lost_members)
         self._walks.watched = self._watched()
         wanted: dict[Hashable, Callable[[], Coroutine[None, None, None]]] = {}
         for entry in self.cluster.nodes:

@@ -1,13 +1,18 @@
 """Records when each fault began and ended on each node, by the node's own times and not by those of polls."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.web.journal import ClusterEventJournal
+
+_ETCD = "etcd"
+_HITS_NO_TRAFFIC: dict[str, Any] = {"cuts": False, "direction": "both"} | dict.fromkeys(
+    ("peers", "planes", "networks", "containers", "to", "hosts"), ()
+)
 
 
 class FaultRecorder:
@@ -45,6 +50,17 @@ class FaultRecorder:
         at = max(at, self._polled_at.get(node, at))
         for key, fault in self._faults_of(node).items():
             self._journal.record_state("fault", key, None, min(at, fault["ends"]))
+
+    def record_lost_members(self, back_at: Mapping[int, float]) -> None:
+        """Take the members of the store that a fault has killed, each with the time of its return."""
+        ended = self._faults_of(_ETCD)
+        for member, ends in back_at.items():
+            identity = f"member-{member}"
+            if ended.pop(identity, None) is None:
+                fault = {"id": identity, "node": _ETCD, "text": f"member {member} is down", "ends": ends}
+                self._journal.record_state("fault", identity, fault | _HITS_NO_TRAFFIC)
+        for identity in ended:
+            self._journal.record_state("fault", identity, None)
 
     def _faults_of(self, node: str) -> dict[str, Any]:
         faults = self._journal.latest_values_by_key("fault")

@@ -45,6 +45,7 @@ def test_a_simulated_cluster_keeps_its_sites(user, tmp_path):
     cut = user("shoal chaos partition eu us 2>&1")
     assert "Cut eu | us for 30s" in cut
     assert "Your machine is on the side of eu." in cut
+    assert "no traffic to and from eu, your machine" in user("shoal chaos list")
     user("shoal chaos heal; shoal kill us; shoal restart us; shoal stop")
     assert "cannot change its sites or links" in user(f"! shoal up -d --sites {other} 2>&1")
     sites.unlink()

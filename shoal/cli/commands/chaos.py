@@ -27,7 +27,7 @@ from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
-from shoal.scenario.schema.fault_text import NO_MAJORITY, describe_active_fault
+from shoal.scenario.schema.fault_text import CUT_WHILE_AWAY, NO_MAJORITY, describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS
 from shoal.scenario.schema.site_members import all_others
 from shoal.scenario.schema.values import Seconds
@@ -147,13 +147,18 @@ def list_faults(name: str, as_json: bool) -> None:
     entries = running_nodes(cluster)
     for member, back_at in cluster.lost_members.items():
         click.echo(f"Store member {member} is down for another {back_at - time.time():.1f} s.", err=True)
-    active_faults = [
-        (entry.config.name, seen)
-        for entry, faults in zip(
-            entries, call_nodes(entries, lambda client: client.list_active_faults()), strict=True
-        )
-        for seen in faults
+    answers = call_nodes(entries, lambda client: client.list_active_faults(with_witnessed=True))
+    known = [
+        (entry.config.name, seen) for entry, faults in zip(entries, answers, strict=True) for seen in faults
     ]
+    active_faults = [
+        (node, seen) for node, seen in known if seen.cuts_store or not seen.fault.scope.is_witness
+    ]
+    applied = {seen.fault.id for _, seen in known if not seen.fault.scope.is_witness}
+    waiting = {seen.fault.id: seen.fault.scope.cuts for _, seen in known if seen.fault.id not in applied}
+    for identity, cuts in waiting.items():  # the hosts that drop its packets are dead or frozen
+        hosts = ", ".join(host for cut in cuts for host in cut.hosts)
+        click.echo(f"Fault {identity} on {hosts}: {CUT_WHILE_AWAY}.", err=True)
     for node, seen in active_faults:
         if seen.unread:
             click.echo(f"Fault {seen.fault.id} on {node}: {seen.unread}.", err=True)
@@ -186,7 +191,7 @@ def list_faults(name: str, as_json: bool) -> None:
         ]
         print_table(("HOST", "ID", "WHAT", "SECONDS LEFT", "HITS"), rows)
         print_next_step(suggested_command("chaos heal", name), "to end all of them; add an ID to end one")
-    elif not cluster.lost_members:
+    elif not (cluster.lost_members or waiting):
         click.echo("No fault is active.")
 
 

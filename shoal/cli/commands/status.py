@@ -117,10 +117,11 @@ def _query_node(entry: NodeEntry) -> dict[str, Any]:
 def _node_rows(gathered: dict[str, Any]) -> list[tuple[object, ...]]:
     nodes = gathered["nodes"]
     assert isinstance(nodes, list)
+    cut_off = {name for fault in gathered["faults"] for name in fault["without_majority"]}
     return [
         (
             node["name"] + (" *" if node["current"] else ""),
-            node["state"],
+            "cut off" if node["name"] in cut_off else node["state"],
             node["role"],
             _format_store_column(node),
             f"{len(node['seen_by'])} of {len(nodes) - 1}" if "seen_by" in node else "-",
@@ -209,6 +210,7 @@ def render_status(gathered: dict[str, Any]) -> Group:
 def command(name: str, as_json: bool) -> int:
     """Show the hosts, sites and active faults of a cluster, and the services of its swarm.
 
+    A host is "cut off" while a partition leaves it without a majority of the managers.
     STORE is the latest etcd revision that the host has seen. SEEN BY is how many other hosts see it
     alive. RUNNING counts the containers of a host, and the tasks of a service. An asterisk marks the host
     that your docker commands go to.

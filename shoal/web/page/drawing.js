@@ -139,7 +139,7 @@ export function calls(page, swarm) {
 }
 
 export function asTable(page, swarm) {
-  const tables = () => swarmTables(swarm, page.moment).map(([heads, rows]) => table(heads, rows));
+  const tables = () => swarmTables(swarm, page.moment, page.about.run?.faults).map(([heads, rows]) => table(heads, rows));
   return html`<details class="box" @toggle=${(event) => page.change({ hasTable: event.target.open })}>
     <summary>The swarm as a table</summary>${page.hasTable ? tables() : nothing}</details>`;
 }

@@ -191,7 +191,7 @@ function servicesOf(living) {
 
 /** Returns a short description of one fault, given its per-host parts. It names whole sites as such. */
 export function faultText(parts, topology) {
-  const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
+  const first = parts.reduce((a, b) => (b.peers.length > a.peers.length || (b.planes.length && !a.planes.length) ? b : a));
   if (namesContainers(first)) return first.text; // every host has such a fault
   const nodes = parts.filter((part) => part.text === first.text).map((part) => part.node).sort(inOrder);
   if (!topology || !first.peers.length) return `${listed(withSiteNames(topology, nodes))}: ${first.text}`;

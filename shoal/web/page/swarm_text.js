@@ -56,14 +56,17 @@ function linkState({ there, back, isHit }) {
 }
 
 /** Returns the swarm as tables, [heads, rows]. Unlike the drawing, they show a cut link at each host and network too. */
-export function swarmTables({ unblamed: { hosts, networks }, faults, links, services, topology }, moment) {
+export function swarmTables({ unblamed: { hosts, networks }, faults, links, services, topology }, moment, ofRun = []) {
   const siteOf = (host) => (topology ? [host.site] : []), all = (names) => names.join(", ");
-  const fault = ([id, parts]) => [id, faultText(parts, topology), counted(Math.max(0, Math.ceil(parts[0].ends - moment)), "second")];
+  const left = (ends) => counted(Math.max(0, Math.ceil(ends - moment)), "second"), byId = groupedBy(faults, (part) => part.id);
+  const fault = ([id, parts]) => [id, faultText(parts, topology), left(parts[0].ends)];
+  // Hosts do not know the faults of a run's disks, containers and store members.
+  const others = ofRun.filter((one) => one.from <= moment && moment < one.until && !byId.has(one.id)).map((one) => [one.id, one.what, left(one.until)]);
   const network = (one) => [one.name, driverOf(one), one.rate, all([...one.cutAt].map(([host, how]) => (how === "cut" ? host : `${host} (partly)`))), all([...one.impairedAt])];
   const container = (host) => (one) => [one.name, host.name, kindOf(one), [one.status, one.faults.length && `⚠ ${faultsOf(one)}`].filter(Boolean).join("; "),
     all(Object.keys(one.addresses).map((name) => `${name} ${addressesIn(one, name).join(" and ")}`))];
   return [
-    [["Fault", "What it does", "Ends in"], [...groupedBy(faults, (part) => part.id)].map(fault)],
+    [["Fault", "What it does", "Ends in"], [...[...byId].map(fault), ...others]],
     [["Host", ...(topology ? ["Site"] : []), "State", "Problems"], hosts.map((host) => [host.name, ...siteOf(host), stateOf(host), problemsOf(host, all).join("; ")])],
     [["Link", "State"], links.map((link) => [`${link.one} ↔ ${link.other}`, linkState(link)])],
     [["Network", "Driver", "Packets a second", "Cut at", "Other faults at"], networks.map(network)],

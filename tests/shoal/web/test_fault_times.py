@@ -15,6 +15,7 @@ from shoal.node.chaos.table import FaultTable
 from shoal.node.edge.grpc.messages import active_fault_to_protobuf, parse_active_fault
 from shoal.node.model.overview import HostOverview, Overview
 from shoal.scenario.files.load import parse
+from shoal.web.fault_spans import FaultRecorder
 from shoal.web.journal import ClusterEventJournal
 from shoal.web.recorder import NodeStateRecorder
 from tests.shoal.web.scripts import evaluate_on_journal
@@ -120,3 +121,16 @@ def test_the_tables_of_the_swarm_name_a_cut_site_and_all_that_it_affects(node_js
     assert lossy["Service"] == {"web": ["6 of 6", "⚠ 6 under a fault"]}
     assert "Fault" not in calm
     assert not {*"✂⚠"} & {*str(calm)}
+
+
+@pytest.mark.long
+def test_the_table_names_the_faults_that_no_host_applies(node_js):
+    journal = ClusterEventJournal()
+    journal.advance_time(10)
+    FaultRecorder(journal).record_lost_members({2: 15})
+    disk = "{id: 'step-0', what: 'a full disk', from: 8, until: 13}"
+    program = f"return swarmTables(swarmAt(journal, 10), 10, [{disk}])[0][1];"
+    assert evaluate_on_journal(node_js, "swarm swarm_text", program, journal) == [
+        ["member-2", "etcd: member 2 is down", "5 seconds"],
+        ["step-0", "a full disk", "3 seconds"],
+    ]

@@ -124,6 +124,23 @@ def test_a_loop_over_the_list_of_services_sees_them_converge(type_in: Type) -> N
 
 
 @pytest.mark.long
+def test_a_partition_shows_in_the_status_and_outlasts_a_restart_and_a_resume(type_in: Type) -> None:
+    made = json.loads(type_in("shoal chaos partition node-3 --for 1h --json"))
+    assert (made["nodes"], made["without_majority"]) == (["node-3"], ["node-3"])
+    type_in("shoal kill node-3")
+    assert f"Fault {made['id']} on node-3: cut off" in type_in("shoal chaos list")
+    assert "still cuts node-3 off from a majority" in type_in("shoal restart node-3")
+    type_in("shoal wait 5s; shoal stop; shoal up -d")
+    assert "node-3 Down" in type_in("docker node ls --format '{{.Hostname}} {{.Status}}'")
+    status = " ".join(type_in("shoal status").split())
+    assert "node-3 cut off manager" in status
+    assert f"{made['id']} node-3 no traffic to and from node-1,node-2" in status
+    type_in("shoal chaos heal; shoal wait 3s")
+    assert "Down" not in type_in("docker node ls")
+    assert json.loads(type_in("shoal status --json"))["faults"] == []
+
+
+@pytest.mark.long
 def test_kill_and_restart_say_which_faults_they_end(type_in: Type) -> None:
     fault = json.loads(type_in("shoal chaos loss 10% --for 1h --json"))["id"]
     assert f"Fault {fault} has ended on node-2." in type_in("shoal kill node-2")
