@@ -63,14 +63,16 @@ class NetworkController:
         """Return the visible networks, the swarm's first (moby: network_routes.go, getNetworksList).
 
         A worker shows a network of the swarm only while one of its own containers has an endpoint there.
+        So does a manager that a partition keeps from the majority.
         """
         swarm, own = (self._caches[scope].view.networks.values() for scope in ("swarm", "local"))
-        return [network for network in (*swarm, *own) if self._is_visible_on_this_node(network)]
+        as_worker = self._membership.lacks_majority
+        return [one for one in (*swarm, *own) if self._is_visible_on_this_node(one, as_worker=as_worker)]
 
-    def _is_visible_on_this_node(self, network: NetworkRecord) -> bool:
+    def _is_visible_on_this_node(self, network: NetworkRecord, *, as_worker: bool = False) -> bool:
         if network.scope == "local":
             return network.swarm_id not in self._caches["swarm"].view.networks
-        if self._membership.is_manager or network.ingress:
+        if (self._membership.is_manager and not as_worker) or network.ingress:
             return True
         if ALIAS_LABEL in network.labels:  # it stands for a bridge network, which Compose must find
             return True

@@ -99,7 +99,8 @@ class Swarm:
         if self._membership.is_manager and not self._membership.removed:
             if needs_quorum:
                 self._membership.check_quorum()
-            await self._cache.catch_up()
+            if not self._membership.lacks_majority:  # such a manager lists only the networks that it uses
+                await self._cache.catch_up()
 
     async def catch_up_with_store(self) -> bool:
         """In a swarm, wait until the view is current; return whether it has changed. Raises Unavailable."""

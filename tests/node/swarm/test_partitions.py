@@ -58,6 +58,15 @@ def test_a_minority_goes_down_refuses_changes_and_loses_its_tasks(swarm):
     assert (down(swarm), now[0], now[3], sum(map(len, now))) == ([], [], [], 5)
 
 
+def test_a_cut_off_manager_lists_the_networks_that_it_uses(swarm):
+    for name in ("used", "unused"):
+        swarm.create_network(name)
+    swarm.run("box", on=THREE, network="used")
+    swarm.partition(THREE, seconds=10)
+    listed = swarm.request(THREE, "GET", "/networks")
+    assert {network["Name"] for network in listed if network["Scope"] == "swarm"} == {"ingress", "used"}
+
+
 @pytest.mark.parametrize(
     ("cuts", "gone"),
     [
