@@ -24,7 +24,7 @@ timeline:
   - {at: 1s, do: expect, from: visitor, fetches: "192.168.65.3:8080"}
   - {at: 1s, do: exec, container: probe, command: [nc, -z, db, "81"], code: 1}
   - {at: 1s, do: exec, container: visitor, command: [sh, -c, "echo a | nc -u -w 1 192.168.65.2 5140"]}
-  - {at: 3500ms, do: partition, groups: [[node-1, node-2], [node-3]], for: 25s}
+  - {at: 3500ms, do: partition, groups: [[node-1, node-2], [node-3]], majority: false, for: 25s}
   - {at: 4s, do: exec, container: probe, command: [ping, -c, "1", -W, "1", db], code: 1}
   - {at: 25s, do: exec, container: probe, command: [ping, -c, "1", db], code: 1}
   - {at: 35s, do: expect, from: probe, to: db, reachable: true, within: 10s}

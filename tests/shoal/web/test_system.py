@@ -33,7 +33,7 @@ judge: [{printed: PANIC, at_most: 0}]
 """
 CUT = f"""{SWARM}
 timeline:
-  - {{at: 3s, do: partition, on: [node-1], for: 5s}}
+  - {{at: 3s, do: partition, on: [node-1], majority: false, for: 5s}}
   - {{at: 4s, do: expect, from: client, to: web, reachable: true}}
 """
 SENTENCE = "1 of 99,998 confirmed writes was lost; no write succeeded for 2.0 s"
