@@ -11,7 +11,8 @@ from shoal.docker.api.errors import EngineApiError
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.kinds import Plane
 from shoal.node.config import DATA_PORT
-from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.node.model.network import GATEWAY_BRIDGE
+from shoal.scenario.schema.fault_steps import LinkDownStep, PartitionStep
 from shoal.scenario.schema.injections import node_groups_of
 from shoal.scenario.schema.step import FaultStep
 
@@ -21,6 +22,7 @@ def warnings_about_fault(
 ) -> Iterator[str]:
     """Yield the warnings about a fault that the running nodes ``entries`` have got."""
     yield from _shared_namespace_warnings(entries, step)
+    yield from _missing_link_warnings(entries, step)
     yield from _wrong_vxlan_port_warnings(entries, step)
     yield from _no_target_warnings(entries, step, node_injections)
 
@@ -42,6 +44,23 @@ def _shared_namespace_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
                 )
             elif mode.startswith("container:"):
                 yield (f'"{container.name}" uses the network of another container: the fault hits both.')
+
+
+def _missing_link_warnings(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
+    """Yield a warning for each running container that has none of the links that should go down."""
+    if not (isinstance(step, LinkDownStep) and step.containers):
+        return
+    for entry in entries:
+        for container in list_node_containers(entry) or ():
+            if {container.name, *task_and_service_names(container)}.isdisjoint(step.containers):
+                continue
+            joined = container.network_settings.networks.keys() - {"none"}
+            is_unlisted = GATEWAY_BRIDGE in step.networks or any(map(str.isdecimal, step.networks))
+            if is_unlisted or container.host_config.network_mode.startswith("container:"):
+                continue
+            if not joined or (step.networks and joined.isdisjoint(step.networks)):
+                networks = " or ".join(step.networks) or "any network"
+                yield f'"{container.name}" has no link to {networks}: the fault acts when it gets one.'
 
 
 def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:

@@ -58,6 +58,9 @@ def test_a_fault_takes_the_carrier_also_after_a_restart_and_frames_are_counted(s
     assert "port_down" in shell("shoal drops")
     assert "link down at db" in shell("shoal trace node-2/web 10.78.0.20 2>&1 || true")
     shell("on node-2 restart db; carrier 0; shoal chaos heal; carrier 1; soon pings")
+    assert "has no link to bridge" in shell(
+        "shoal chaos link-down --container db --network bridge; shoal chaos heal"
+    )
 
 
 def test_the_host_sees_a_container_set_its_interface_down(shell):
