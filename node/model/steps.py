@@ -23,6 +23,9 @@ USER, ETCD, BROKER = "you", "etcd", "broker"
 HEARTBEAT = "heartbeat"
 """The cause of a periodic call."""
 
+NO_ANSWER = "no answer"
+"""The answer in the fields of a call that has failed."""
+
 StepKind = Literal["request", "response", "write", "lease", "watch", "row", "call", "event", "note"]
 
 
@@ -86,6 +89,11 @@ class StepReport(msgspec.Struct, frozen=True, kw_only=True):
 def marked(mark: str) -> str:
     """Return the fact that the command with this mark runs."""
     return f"command {mark}"
+
+
+def mark_of(fact: str) -> str:
+    """Return the mark of the command that runs by this fact; "" for another fact."""
+    return fact.removeprefix("command ") if fact.startswith("command ") else ""
 
 
 def written(store: str, key: str, *, is_deletion: bool) -> str:

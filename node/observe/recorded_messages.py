@@ -139,7 +139,7 @@ class RecordedCalls:
             answer = await call
             outcome = describe(answer)
         except NodeUnreachable:
-            outcome = "no answer"
+            outcome = steps.NO_ANSWER
             raise
         finally:
             fields |= {"answer": outcome}

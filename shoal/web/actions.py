@@ -9,6 +9,7 @@ import sys
 
 from shoal.cluster.processes import MARKER
 from shoal.cluster.record import Cluster, ClusterError
+from shoal.node.model.steps import MARK_VARIABLE
 
 RUNNING_MAX = 32
 _NAME, _FOR = r"\w[\w.-]{0,62}", r"--for [0-9]{1,3}s"
@@ -33,23 +34,24 @@ class PageCommandRunner:
         self._cluster = cluster
         self._running: list[subprocess.Popen[str]] = []
 
-    async def run(self, command: str) -> str:
-        """Run an allowed `shoal` command and return its output. Raises ClusterError."""
+    async def run(self, command: str, mark: str = "") -> str:
+        """Run an allowed `shoal` command with the mark of a trace; return its output. Raises ClusterError."""
         if not PERMITTED.fullmatch(command):
             raise ClusterError("the page cannot run this command: type it in a terminal")
         self._running = [process for process in self._running if process.poll() is None]
         if len(self._running) >= RUNNING_MAX:
             raise ClusterError(f"{RUNNING_MAX} commands still run: wait for their end")
-        return await asyncio.to_thread(_read_output, self._start_process(command))
+        return await asyncio.to_thread(_read_output, self._start_process(command, mark))
 
-    def _start_process(self, command: str) -> subprocess.Popen[str]:
+    def _start_process(self, command: str, mark: str) -> subprocess.Popen[str]:
         process = subprocess.Popen(  # noqa: S603 - no shell, and the arguments are checked
             [sys.executable, "-P", "-m", "shoal", *command.split(), "--name", self._cluster.name],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            env={**os.environ, MARKER: str(self._cluster.directory)},  # so that `shoal down` kills it
+            # With MARKER, `shoal down` kills it.
+            env={**os.environ, MARKER: str(self._cluster.directory), MARK_VARIABLE: mark},
             start_new_session=True,
         )
         self._running.append(process)

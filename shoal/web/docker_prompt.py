@@ -1,4 +1,4 @@
-"""The program that runs in a terminal of the live page: `python docker_prompt.py NODE CONTAINER`.
+"""The program that runs in a terminal of the live page: `python docker_prompt.py NODE CONTAINER SESSION`.
 
 It opens a shell in CONTAINER. If CONTAINER is empty, it shows a prompt that accepts only docker commands.
 """
@@ -6,16 +6,30 @@ It opens a shell in CONTAINER. If CONTAINER is empty, it shows a prompt that acc
 import contextlib
 import os
 import re
+import secrets
 import shlex
 import shutil
 import signal
 import subprocess
 import sys
 
+_GROUPS = (
+    "compose",
+    "config",
+    "container",
+    "image",
+    "network",
+    "node",
+    "secret",
+    "service",
+    "stack",
+    "swarm",
+    "volume",
+)
 _QUOTED_OR_OPERATOR = re.compile(r"""\\.|'[^']*'|"(?:\\.|[^"\\])*"|#.*|(?P<operator>[|&;<>]+|\$\(|`)""")
 
 
-def main(node: str, container: str) -> None:
+def main(node: str, container: str, session: str = "") -> None:
     """Open a shell in ``container``, or prompt for docker commands for ``node`` if ``container`` is empty.
 
     stdin must be a pty, which becomes the controlling terminal.
@@ -47,9 +61,16 @@ def main(node: str, container: str) -> None:
             )
         elif words[:1] == ["docker"]:
             signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is for the command
-            subprocess.run([docker, *words[1:]], check=False)  # noqa: S603 - no shell
+            marked = {**os.environ, "SHOAL_TRACE": f"{session}.{secrets.token_hex(4)}.{_title_of(words)}"}
+            subprocess.run([docker, *words[1:]], env=marked, check=False)  # noqa: S603 - no shell
         elif words:
             print("Only docker commands run here, such as: docker ps", flush=True)
+
+
+def _title_of(words: list[str]) -> str:
+    """Return the name of a docker command for a trace, without its arguments, which may be secret."""
+    names = words[: 3 if words[1:] and words[1] in _GROUPS else 2]
+    return "_".join(name for name in names if re.fullmatch(r"[a-z]{1,12}", name))
 
 
 def _shell_operator_in(line: str) -> str:

@@ -58,6 +58,7 @@ MODULES = (
     "system",
     "plots",
     "diagram",
+    "sequence",
     "run",
     "terminal",
     "main",

@@ -21,6 +21,7 @@
 | calls     |                  | their links, ports and pairs, their count, and some durations      |
 | untimed   | SUBJECT or all   | sentences on the calls that are not counted                        |
 | closed    | SUBJECT          | the subject, while this machine refuses the calls to that port     |
+| trace     | NUMBER           | what a command or a failover has caused, as the lines of a diagram |
 | left_out  |                  | how many watched packets are not in the journal                    |
 
 A keyed record stays in effect until the next one with the same kind and key. A null value deletes it.

@@ -154,7 +154,9 @@ class LivePageServer:
                 raise ClusterError(READ_ONLY)
             else:
                 host = self._source.node_config(request.query.get("node", ""))
-                await serve_terminal(opened, host, request.query.get("container", ""))
+                await serve_terminal(
+                    opened, host, request.query.get("container", ""), self._source.trace_session
+                )
         except ClusterError as error:
             await opened.send_bytes(str(error).encode())
         except ConnectionError, msgspec.DecodeError:

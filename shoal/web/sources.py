@@ -1,14 +1,17 @@
 """Defines where the live page gets its events, and supplies those of a running cluster."""
 
+import asyncio
 from collections.abc import Collection
 from typing import Any, Protocol
 
 from shoal.node.config import NodeConfig
+from shoal.node.tasks import start_task
 from shoal.scenario.results.traffic_figures import REAL_TIME, VIRTUAL_TIME
 from shoal.system.advice.suggestions import suggested_command
 from shoal.web.actions import PageCommandRunner
 from shoal.web.collector import ClusterPoller
 from shoal.web.journal import KEPT_S, ClusterEventJournal
+from shoal.web.traces import PageTracer
 
 
 class PageDataSource(Protocol):
@@ -23,6 +26,8 @@ class PageDataSource(Protocol):
     """The networks whose packets at least one page is watching."""
     times_calls: bool
     """Whether at least one page asks for the durations of calls."""
+    trace_session: str
+    """What the marks of the commands in a terminal begin with, so that the page draws their effects."""
 
     async def keep_journal_updated(self) -> None:
         """Keep recording new events for the live page, until cancelled."""
@@ -44,7 +49,8 @@ class ClusterPageSource:
         self._collector = ClusterPoller(name, self.journal, lambda: self.watched)
         self._collector.times_calls = lambda: self.times_calls
         cluster = self._collector.cluster
-        self._actions = PageCommandRunner(cluster)
+        self._actions, self._tracer = PageCommandRunner(cluster), PageTracer(self.journal)
+        self.trace_session = self._tracer.session
         self.about: dict[str, Any] = {
             "title": f"Cluster {name}",
             "origin": 0.0 if cluster.is_simulated else None,
@@ -54,10 +60,15 @@ class ClusterPageSource:
         }
 
     async def keep_journal_updated(self) -> None:
-        await self._collector.run()
+        tracing = start_task(self._tracer.run(self._collector.cluster), "traces of the page")
+        try:
+            await self._collector.run()
+        finally:
+            tracing.cancel()
+            await asyncio.wait([tracing])
 
     async def run_command(self, command: str) -> str:
-        return await self._actions.run(command)
+        return await self._actions.run(command, self._tracer.new_mark(f"shoal {command}"))
 
     def node_config(self, node: str) -> NodeConfig:
         return self._collector.cluster.node_by_name(node).config

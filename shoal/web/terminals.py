@@ -27,10 +27,13 @@ KEY_S = 0.3
 _Count = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 
 
-async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, container: str) -> None:
+async def serve_terminal(
+    socket: web.WebSocketResponse, config: NodeConfig, container: str, session: str
+) -> None:
     """Connect a browser terminal's WebSocket to a shell in ``container``, until either side closes.
 
-    If ``container`` is empty, the terminal gets a prompt for docker commands on the node instead.
+    If ``container`` is empty, the terminal gets a prompt for docker commands on the node instead. The marks
+    of those commands begin with ``session`` (traces.py).
     """
     ours, theirs = os.openpty()
     os.set_blocking(ours, False)
@@ -44,6 +47,7 @@ async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, cont
                 Path(__file__).with_name("docker_prompt.py"),
                 config.name,
                 container,
+                session,
             )
             process = await asyncio.create_subprocess_exec(
                 *command, stdin=theirs, env=environment, start_new_session=True

@@ -46,8 +46,8 @@ class Round:
 class StepCollector:
     """Keeps all hosts recording, from its first round to its last. Use it with ``async with``."""
 
-    def __init__(self, cluster: Cluster, *, with_heartbeats: bool = False) -> None:
-        self.cluster, self.session = cluster, secrets.token_hex(6)
+    def __init__(self, cluster: Cluster, *, session: str = "", with_heartbeats: bool = False) -> None:
+        self.cluster, self.session = cluster, session or secrets.token_hex(6)
         self._with_heartbeats = with_heartbeats
         self._notes, self._notes_read = notes_path(cluster, self.session), 0
         self._clients: dict[str, NodeClient] = {}

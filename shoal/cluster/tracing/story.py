@@ -24,6 +24,8 @@ class Story:
     def __init__(self, root: str, *, with_heartbeats: bool = False) -> None:
         self.steps: dict[str, Step] = {}
         self.left_out = 0
+        self.progress = 0
+        """The number of its steps other than calls, which a host repeats as long as a peer is silent."""
         self.gaps: dict[str, str] = {}
         """Why steps of a host may be missing, by its name."""
         self.waits: list[str] = []
@@ -31,7 +33,7 @@ class Story:
         self.behind: dict[str, str] = {}
         """The hosts that have not learned of its last change in etcd, with the reason."""
         self.is_settled = False
-        """Whether the last round has brought no step of it, and no host has had unfinished work for it."""
+        """Whether the last round has brought no progress, and no host has had unfinished work for it."""
         self._with_heartbeats = with_heartbeats
         self._providers: dict[str, list[Step | None]] = defaultdict(list, {root: [None]})
         """The steps of the story that have brought each fact about; None stands for the root."""
@@ -44,22 +46,24 @@ class Story:
 
     def add_round(self, latest: Round) -> None:
         """Take the steps of a round that belong to the story."""
-        count = len(self.steps) + self.left_out
+        before = self.progress
         for step in latest.steps:
             if step.causes == (steps.HEARTBEAT,):
                 if self._with_heartbeats:
-                    count += 1
                     self._keep(step)
             elif not self._claim(step):
+                self._withdraw(step)  # another user may heal her fault
                 self._put_aside(step)
         self.gaps |= latest.gaps
         for name, report in latest.reports.items():
             if report.left_out:
                 self.gaps[name] = "it had more steps than it can keep"
         self.waits = list(dict.fromkeys(self._list_waits(latest)))
-        self.is_settled = not self.waits and count == len(self.steps) + self.left_out
+        self.is_settled = not self.waits and self.progress == before
 
     def _keep(self, step: Step) -> bool:
+        if step.kind != "call":
+            self.progress += 1
         if len(self.steps) >= STEPS_MAX:
             self.left_out += 1
             return False
@@ -88,10 +92,13 @@ class Story:
                     candidates += self._unclaimed.get(cause, ())
         return first.id in self.steps
 
-    def _note_facts(self, step: Step) -> None:
+    def _withdraw(self, step: Step) -> None:
         for fact in step.withdraws:
             self._providers.pop(fact, None)
             self._leases.pop(fact, None)
+
+    def _note_facts(self, step: Step) -> None:
+        self._withdraw(step)
         for fact in step.provides:
             self._providers[fact].append(step)
             if steps.host_of_lease(fact) and step.peer != steps.ETCD:

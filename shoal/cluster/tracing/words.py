@@ -9,6 +9,7 @@ import msgspec
 
 from shoal.cluster.tracing.entries import Entry, Key
 from shoal.node.model.network import GATEWAY_BRIDGE
+from shoal.node.model.steps import NO_ANSWER
 from shoal.node.state import keys
 
 _TASK_ID = re.compile(r"(?<=\.)([0-9a-z]{4})[0-9a-z]{21}\b")
@@ -27,6 +28,7 @@ _IMPLIED_EVENTS = (
 """The events that only repeat another line."""
 _REASONS = {
     "gRPC Probe": "is a majority of the managers alive?",
+    "gRPC CheckSuspects": "are you there?",
     "gRPC LeaseRevoke": "ends its own lease",
 }
 
@@ -40,6 +42,7 @@ class Line(msgspec.Struct, kw_only=True):
     targets: list[str]
     text: str
     details: list[str] = []
+    is_unanswered: bool = False
     revision: int = 0
     """That of the watch event which has caused it, if one has."""
     subject: str = ""
@@ -60,6 +63,7 @@ def new_line(entry: Entry, text: str, details: Iterable[str] = ()) -> Line:
         targets=[entry.target] if entry.target else [],
         text=text,
         details=list(details),
+        is_unanswered=entry.fields.get("answer") == NO_ANSWER,
     )
 
 
@@ -89,6 +93,8 @@ def word_entry(entry: Entry, *, is_brief: bool) -> Line | None:
     text = f"{entry.text}{_word_fields(entry, ['answer'])}"
     if entry.is_heartbeat:
         text = f"heartbeat: {text}"
+    elif "suspects" in entry.fields:
+        text += " (do you reach these?)"
     elif entry.text in _REASONS:
         text += f" ({_REASONS[entry.text]})"
     return new_line(entry, f"{text}: {entry.fields['answer']}" if "answer" in entry.fields else text)

@@ -112,7 +112,7 @@ class SimulationPageSource:
 
     def __init__(self, scenario: Scenario, seed: int, again: str) -> None:
         self.watched: Collection[str] = ()
-        self.times_calls = False
+        self.times_calls, self.trace_session = False, ""
         self._scenario, self._seed, self._again = scenario, seed, again
         self._thread = ThreadPoolExecutor(1)  # a simulation needs an event loop of its own
         self._forks: list[str] = []

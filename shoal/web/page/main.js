@@ -11,6 +11,7 @@ import { Journal } from "./journal.js";
 import { LOOKS, SIGNS, prose } from "./parts.js";
 import { Plots } from "./plots.js";
 import { forks, report } from "./run.js";
+import { sequence, storiesOf } from "./sequence.js";
 import { FLIGHT_S, Sparks } from "./sparks.js";
 import { WORDS, counted, headline, swarmAt } from "./swarm.js";
 import { SystemView } from "./system.js";
@@ -39,6 +40,7 @@ class Page {
   notice = "";
   unanswered = []; // the commands that the server still runs, the oldest first
   isWhole = false; // whether the message diagram has all its lines, or its excerpt
+  story = null; // the trace that the user has chosen, and the one that was the newest then
   timesCalls = false; // whether the user has asked for the durations of calls
   sparks = new Sparks();
   plots = new Plots();
@@ -272,7 +274,9 @@ function view(page, swarm) {
       ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. All packets leave the kernel's fast path: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}
       ${about.run ? forks(page) : nothing} ${lists(page, swarm)}</div></div>
+      ${sequence(page)}
       ${terminal ? html`<section class="box docked" aria-label="Terminal"><div class="controls"><h2>${terminal.title}</h2><span class="soft">Shift+Tab leaves it.</span>
+        ${storiesOf(page).length ? html`<button @click=${() => document.getElementById("sequence").scrollIntoView()}>Show what it has caused</button>` : nothing}
         <button @click=${() => page.openTerminal()}>Close the terminal</button></div><div id="terminal"></div></section>` : nothing}
       <p class="notice ${page.notice && "shown"}" role="status" aria-label="Answer">${page.notice}</p>
     </main>`;
