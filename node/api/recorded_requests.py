@@ -4,7 +4,9 @@ Of the query and the body, only the fields that are named here are recorded, and
 secret.
 """
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from contextlib import aclosing
+from dataclasses import replace
 from typing import Any
 
 from ..errors import InvalidParameter
@@ -12,7 +14,7 @@ from ..model import steps
 from ..model.causes import StepRecorder
 from ..model.telemetry import truncate_text
 from ..state.key_words import MASK
-from .http import Answer, Request, Response
+from .http import Answer, Request, Response, StreamingResponse
 
 QUERY = ("name", "fromImage", "tag", "signal", "force")
 BODY = {
@@ -53,7 +55,19 @@ async def record_exchange(
         answer = await handle()
     status = answer.status if isinstance(answer, Response) else 200
     recorder.record("response", str(status), causes=causes, peer=steps.USER)
+    if causes and isinstance(answer, StreamingResponse):
+        return replace(answer, pieces=_stream_for(recorder, causes, answer.pieces))
     return answer
+
+
+async def _stream_for(
+    recorder: StepRecorder, causes: steps.Causes, pieces: AsyncGenerator[bytes]
+) -> AsyncGenerator[bytes]:
+    """Give a request's causes to the task that sends its stream, and does the work for it."""
+    recorder.adopt(causes)
+    async with aclosing(pieces):
+        async for piece in pieces:
+            yield piece
 
 
 def _fields(request: Request, name_of: Callable[[str], str]) -> Iterator[tuple[str, str]]:

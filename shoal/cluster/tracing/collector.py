@@ -110,7 +110,7 @@ class StepCollector:
         result.steps += answer.steps
         self._leases[name] = answer.lease or self._leases.get(name, "")
         if answer.is_first and self._has_begun:
-            result.gaps[name] = "it has begun to record only after its start"
+            result.gaps[name] = "it has recorded only since it was back"
 
     async def _ask(self, entry: NodeEntry, *, is_last: bool = False) -> StepReport | str:
         """Return a host's report, or why there is none."""

@@ -84,8 +84,9 @@ def word_entry(entry: Entry, *, is_brief: bool) -> Line | None:
         case "lease":
             return new_line(entry, f"{entry.text} (revision {entry.revision})", map(_word_key, entry.keys))
         case "watch":
+            first = min(telling, key=lambda key: len(key.label))
             more = f" and {len(telling) - 1} more" if telling[1:] else ""
-            return new_line(entry, f"watch event, revision {entry.revision}: {_word_key(telling[0])}{more}")
+            return new_line(entry, f"watch event, revision {entry.revision}: {_word_key(first)}{more}")
         case "response":
             return new_line(entry, f"{entry.text} {HTTPStatus(int(entry.text)).phrase}")
         case "event":

@@ -55,6 +55,7 @@ def test_docker_run_shows_how_another_host_learns_of_the_container(sh):
 
 def test_a_partition_is_followed_until_the_task_has_moved_and_so_is_its_healing(sh):
     sh("docker service create -d --name api --replicas 3 --network app nginx; shoal wait 2s")
+    assert re.search("node-1 -> node-2 +gRPC ReadLog", sh("shoal trace -- docker service logs api"))
     said = sh("shoal trace -- shoal chaos partition node-2 --for 5m")
     assert_in_order(
         said,
