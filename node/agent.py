@@ -95,7 +95,7 @@ from .observe.captures import PacketCaptureManager
 from .observe.latency import LatencyRecorder, TimedControlRpcTransport, TimedStore
 from .observe.metrics import MetricsReader
 from .observe.overview import HostOverviewBuilder
-from .observe.recorded_messages import RecordedCalls, RecordedLeases, RecordedTelemetry
+from .observe.recorded_messages import RecordedCalls, RecordedTelemetry
 from .observe.status import InvariantStateReader, NodeStatusReader
 from .observe.step_reports import StepReporter
 from .observe.system import SystemInfoProvider, describe_host
@@ -166,8 +166,7 @@ class Agent:
         self.swarm_store = OptionalStore()
         distant = self.site.wrap_store(self.swarm_store)
         store = TimedStore(FaultyStore(distant, self.faults, deps.clock), self.store_times)
-        leases = RecordedLeases(wrap.swarm(store), self.recorder)
-        self.swarm_cache = StoreCache("swarm's", leases, clock, self.rng, wrap.fold)
+        self.swarm_cache = StoreCache("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
         self.swarm_cache.changes = ChangeRecorder(self.recorder, is_etcd=True)
         self.own.changes = ChangeRecorder(self.recorder, is_etcd=False)
         self.swarm_cache.is_present = deps.store is not None

@@ -1,11 +1,7 @@
-"""Records a host's calls to other hosts, its calls for leases, and its events (model/causes.py)."""
+"""Records a host's calls to other hosts, and its events (model/causes.py)."""
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
-
-from shoal.kvstore.errors import LeaseExpired, StoreError
-from shoal.kvstore.store import Store
-from shoal.kvstore.wrapper import StoreWrapper
 
 from ..interfaces import ControlRpcHandler, ControlRpcTransport, NodeUnreachable, Telemetry
 from ..model import steps
@@ -55,27 +51,6 @@ class RecordedTelemetry:
             self._recorder.record("event", event, peer=steps.BROKER, fields={"topic": topic, **fields})
         elif topic is not None:
             self._recorder.record("event", event, fields=fields)
-
-
-class RecordedLeases(StoreWrapper):
-    """Records the renewals of leases in a store, as heartbeats."""
-
-    def __init__(self, inner: Store, recorder: StepRecorder) -> None:
-        super().__init__(inner)
-        self._recorder = recorder
-
-    async def renew(self, lease: int) -> None:
-        if not self._recorder.wants_heartbeats:
-            return await self._inner.renew(lease)
-        at, outcome = self._recorder.wall(), "renewed"
-        try:
-            await self._inner.renew(lease)
-        except StoreError as error:
-            outcome = "it has ended" if isinstance(error, LeaseExpired) else "no answer"
-            raise
-        finally:
-            text = f"renew the lease: {outcome}"
-            self._recorder.record("call", text, causes=(steps.HEARTBEAT,), at=at, peer=steps.ETCD)
 
 
 @dataclass(eq=False, repr=False)

@@ -201,7 +201,10 @@ class Membership:
                 granted_s, self.lease = chosen_s, 0
             try:
                 if self.lease:
-                    await self._cache.store.renew(self.lease)
+                    if self._cache.recorder.wants_heartbeats:
+                        await self.store_causes.renew_recorded(self.lease)
+                    else:
+                        await self._cache.store.renew(self.lease)
                     is_store_down = False
                     await clock.sleep(granted_s / 3)
                 else:

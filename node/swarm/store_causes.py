@@ -2,6 +2,8 @@
 
 from collections.abc import Callable, Iterator
 
+from shoal.kvstore.errors import LeaseExpired, StoreError
+
 from ..model import steps
 from ..model.steps import Causes, Wait
 from ..state import keys
@@ -35,6 +37,20 @@ class StoreConnectionCauses:
         """Return why the host is back after its lease has ended."""
         # A renewal can reach etcd before the watch does.
         return self._last.get(True) or (*self.of_return(steps.ETCD), steps.comes_back(self._recorder.host))
+
+    async def renew_recorded(self, lease: int) -> None:
+        """Renew the lease, and record that as a heartbeat. Raises StoreError."""
+        at, outcome = self._recorder.wall(), "renewed"
+        try:
+            await self._cache.store.renew(lease)
+        except StoreError as error:
+            outcome = "it has ended" if isinstance(error, LeaseExpired) else steps.NO_ANSWER
+            raise
+        finally:
+            fields, causes = {"answer": outcome}, (steps.HEARTBEAT,)
+            self._recorder.record(
+                "call", "renew the lease", causes=causes, at=at, peer=steps.ETCD, fields=fields
+            )
 
     def _on_connection_changed(self, is_connected: bool, _reason: str) -> None:
         causes = (self.of_return if is_connected else self.of_loss)(steps.ETCD)
