@@ -26,7 +26,7 @@ NOT_HERE = {
     "sites": "test_links.py",
 }
 """Folders of examples, and the tests that play them."""
-IN_TEST_ALL = ("partition", "root")
+IN_TEST_ALL = ("partition",)
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home")]
 
