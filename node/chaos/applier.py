@@ -28,6 +28,8 @@ class FaultApplier:
     ) -> None:
         self.sent_at = sent_at
         """Given the current time, returns when the frame that is being forwarded left its container."""
+        self.lag_s = 0.0
+        """For a link: how long ago the frame that is being forwarded has entered it, if the node is late."""
         self.fault = fault
         self.number = number
         self.hits = self.own_hits = 0

@@ -139,6 +139,8 @@ class LinkDirection:
         """
         traffic = TrafficAttributes(Plane.DATA, Direction.OUTGOING, bytes=len(frame) + extra_bytes)
         applying = [(applier, traffic) for applier in self._appliers]
+        for applier in self._appliers:
+            applier.lag_s = max(0.0, self._parts.clock.now() - entered_at)
         carried, dropped = [], 0
         for part, effect in apply_faults_to_frame(applying, frame, entered_at, self._parts.rng, flow):
             if effect.mode is not None:

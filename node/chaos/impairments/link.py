@@ -109,17 +109,21 @@ class Bandwidth(PacketFault):
 
     def apply(self, effect: CombinedFaultEffect, packet: Packet) -> CombinedFaultEffect:
         arrives, size = max(packet.now, effect.due), packet.wire_bytes * effect.copies
-        leaves = leaving_time(arrives, packet.link_state, size, self.bits_per_s, self.queue_bytes)
+        leaves = leaving_time(arrives, packet.link_state, size, self.bits_per_s, self._room_for(packet))
         if leaves is None:
             return replace(effect, mode=Mode.DROP)
         packet.link_state = leaves
         return effect.with_delivery_time(leaves, packet.now)
 
     def count_alike_segments(self, packet: Packet, segments: int, size: int) -> int:
-        room = self.queue_bytes - max(0.0, packet.link_state - packet.now) * self.bits_per_s / 8
+        room = self._room_for(packet) - max(0.0, packet.link_state - packet.now) * self.bits_per_s / 8
         if room < size:
             return segments  # the queue is full for all of them
         return max(1, min(segments, int(min(room, BURST_S * self.bits_per_s / 8) // size)))
+
+    def _room_for(self, packet: Packet) -> int:
+        """Return the queue's size, plus what has left the queue while the node was late with the packet."""
+        return self.queue_bytes + int(packet.active.lag_s * self.bits_per_s / 8)
 
 
 @dataclass(frozen=True)

@@ -3,8 +3,11 @@
 import time
 from dataclasses import dataclass
 
-AGE_S_MAX = 0.05
-"""An older timestamp is ignored: the machine's clock may have been set since."""
+AGE_S_MAX = 1.0
+"""An older timestamp is ignored: the machine's clock may have been set since.
+
+It must outlast a stall, as when a capture begins. Else the frames that waited would hit a link all at once.
+"""
 
 
 @dataclass(slots=True)
