@@ -230,9 +230,10 @@ class ForwardingRuleManager:
 
     def _ingress_rules(self, mac: str) -> list[str]:
         # The switchboard must learn any other source address. `ether saddr` would first check the device.
-        *checks, forward = f"@ll,48,48 != 0x{mac.replace(':', '')} accept", *self._forward
+        only_own = f"@ll,48,48 != 0x{mac.replace(':', '')} accept"
+        *checks, forward = self._forward
         counting = [f"iif . ether daddr @paired {COUNT_FORWARDED}"] if self.flow_counter.is_on else []
-        return [*checks, *counting, forward, *(_FIND_WAY if self.has_ways else ())]
+        return [only_own, *checks, *counting, forward, *(_FIND_WAY if self.has_ways else ())]
 
     def count_frames(self, ports: frozenset[int] | None) -> None:
         """Count the forwarded frames, with these published ports; stop with None. Raises OSError."""
