@@ -25,7 +25,9 @@ def faults_json(cluster: Cluster, statuses: Mapping[str, NodeStatus | None]) -> 
     if having:
         calls = [(entry, lambda client: client.list_active_faults(with_witnessed=True)) for entry in having]
         for entry, answer in zip(having, try_node_calls(calls), strict=True):
-            for seen in () if isinstance(answer, ClusterError) else answer:
+            if isinstance(answer, ClusterError):
+                continue  # it has just stopped, and the table of hosts will say so
+            for seen in answer:
                 parts.setdefault(seen.fault.id, []).append((entry.config.name, seen))
     faults = [_fault_json(cluster, identity, seen_by) for identity, seen_by in parts.items()]
     for member, back_at in cluster.lost_members.items():

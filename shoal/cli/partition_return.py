@@ -24,8 +24,9 @@ def return_partitions(name: str, host: str) -> list[str]:
     for answer in answers:
         if not isinstance(answer, ClusterError):
             partitions |= {seen.fault.id: seen for seen in answer if seen.fault.scope.cuts}
-    for seen in () if isinstance(known, ClusterError) else known:
-        partitions.pop(seen.fault.id, None)
+    if not isinstance(known, ClusterError):
+        for seen in known:
+            partitions.pop(seen.fault.id, None)
     sentences, hosts = [], [entry.config.name for entry in cluster.nodes]
     for identity, seen in partitions.items():
         scope = scope_in_partition(host, seen.fault.scope.cuts, hosts)

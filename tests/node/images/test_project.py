@@ -187,7 +187,7 @@ def test_a_placement_is_obeyed_and_each_fault_says_what_it_touched(sh: Terminal,
     more = """traffic: [{from: client, to: w, every: 200ms}]
 timeline:
   - {at: 0s, do: exec, container: w, command: ["true"]}
-  - {at: 0s, do: partition, groups: [[node-1], [node-2]], for: 1s}
+  - {at: 0s, do: partition, groups: [[node-1], [node-2]], majority: false, for: 1s}
   - {at: 1500ms, do: delay, delay: 1ms, on: [node-2], planes: [data], for: 3s}
   - {at: 3500ms, do: kill, node: node-2, for: 1s}
 """

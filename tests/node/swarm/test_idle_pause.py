@@ -1,5 +1,7 @@
 """A resting host calls nobody, and yet notices each failure as soon as a host that probes all the time."""
 
+import asyncio
+
 import pytest
 
 from shoal.engines.simulator.world import World
@@ -158,6 +160,21 @@ def large_swarm(monkeypatch: pytest.MonkeyPatch) -> None:
     """Six hosts call each other as rarely as 200 do."""
     monkeypatch.setattr(reachability, "FULL_SPEED_MEMBERS_MAX", 5)
     monkeypatch.setattr(reachability, "SLOWDOWN_MIN", 16)
+
+
+@pytest.mark.usefixtures("large_swarm")
+def test_a_large_minority_drops_nobody_who_is_only_slow(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        await settle(world)
+        monkeypatch.setattr(
+            reachability.PeerReachability, "check_for_other_member", lambda *_: asyncio.Event().wait()
+        )
+        close(world, groups=(LEFT, RIGHT))
+        await settle(world, 60)
+        assert all(known.endswith("456") for known in sides(world).split()[3:])
+
+    play(scenario, nodes=6, idle_pause_s=RESTING)
 
 
 def end_faults(world: World, *, mutual: bool) -> None:

@@ -37,7 +37,9 @@ def test_addresses_and_images_can_be_copied_from_a_narrow_terminal() -> None:
     nodes = [node(1), node(9, store="away", store_since_s=24.0)]
     console = Console(width=80)
     with console.capture() as capture:
-        console.print(render_status({"nodes": nodes, "services": [service], "open": [], "errors": []}))
+        console.print(
+            render_status({"nodes": nodes, "services": [service], "open": [], "errors": [], "faults": []})
+        )
     lines = capture.get().splitlines()
     for whole in ("192.168.65.10", "127.0.1.10", "away 24 s", "python:3.12-slim", "app_web"):
         assert any(whole in line for line in lines), whole

@@ -37,7 +37,7 @@ LOOKALIKES = ("exits by design", "restarts slowly", "slow replica")
 """Right stores that resemble those mistakes."""
 ARGUMENTS = {"cas": ["{old}", "{value}"], "acquire": ["{client}"], "release": ["{client}"]}
 FAULTS = (
-    {"do": "partition", "groups": [["node-1"], ["node-2"]]},
+    {"do": "partition", "groups": [["node-1"], ["node-2"]], "majority": False},
     {"do": "loss", "rate": 0.3, "planes": ["data"]},
     {"do": "delay", "delay": "400ms", "planes": ["data"]},
     {"do": "pause", "container": "db"},
