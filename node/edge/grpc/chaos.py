@@ -109,7 +109,7 @@ class ChaosService:
         }
         if scope.is_witness:
             fields = {"fault": "a partition, whose packets other hosts drop"}
-            self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._record_end, fault.id))
+            self._ends[fault.id] = self._clock.call_at(fault.end, partial(self._on_witnessed_end, fault.id))
         facts = [steps.fault_begins(host, fault.id)]
         if Plane.CONTROL in scope.planes and fault.kind.stops_all_traffic(fault.start, fault.start):
             facts += [steps.falls_silent(host, peer) for peer in scope.peers or ["all"]]
@@ -211,6 +211,9 @@ class ChaosService:
             causes=(steps.fault_begins(host, fault_id),),
             provides=(steps.fault_ends(host, fault_id),),
         )
+
+    def _on_witnessed_end(self, fault_id: str) -> None:
+        self._record_end(fault_id)
 
     def _on_fault_ended(self, fault_id: str) -> None:
         with self.recorder.acting_for(self._record_end(fault_id)):
