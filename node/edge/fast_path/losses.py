@@ -94,8 +94,9 @@ class LossCounters:
     def read_and_reset(self, ids: Collection[int]) -> list[tuple[int, int, int]]:
         """Return the id, the frames matched and the frames dropped of each effect, since the last call."""
         asked = [effect_id for effect_id in ids if effect_id in self._counted]
-        for name, effect_id, frames in _take_counters() if asked else ():
-            self._counted[effect_id][name] += frames
+        if asked:
+            for name, effect_id, frames in _take_counters():
+                self._counted[effect_id][name] += frames
         return [
             (one, self._counted[one].pop("matched", 0), self._counted[one].pop("hits", 0)) for one in asked
         ]

@@ -3,7 +3,7 @@ import { blameLinks, linksOf, siteOf, sitesOf, withSiteNames } from "./sites.js"
 
 export const LOST_S = 10; // the time window in which drops are counted
 // Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response, the toll of a link.
-const ROUTINE = new Set(["no_such_neighbor", "no_listener", "no_connection", "not_for_me", "unknown_protocol", "link_loss", "link_queue_full", "link_mtu"]);
+const ROUTINE = new Set(["no_such_neighbor", "no_listener", "no_connection", "not_for_me", "unknown_protocol", "link_local", "link_loss", "link_queue_full", "link_mtu"]);
 export const WORDS = {}; // for the name of each drop reason; the server sends them
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const PLANES = { overlay: "data", macvlan: "cable", ipvlan: "cable" }; // the one that carries a driver's packets between hosts
