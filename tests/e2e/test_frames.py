@@ -274,6 +274,11 @@ def test_the_same_frames_arrive_as_on_linux(cluster, containers, condition, netw
     probes, macs = containers[0], containers[1][network]
     foreign = [b"\x06" + rng.randbytes(5) for _ in range(3)]
     ours = Stations(probes, macs)
+    if network == "bridge":  # an earlier test may have left an address at another container's port
+        for sender, own in macs.items():
+            frame = BROADCAST + own + b"\x88\xb5" + MARK
+            ours.send(sender, frame)
+            ours.wait_for((name, frame.hex()) for name in macs if name != sender)
     with linux_network(network, macs, mtu) as linux:
 
         def greet():
