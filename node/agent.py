@@ -646,6 +646,7 @@ def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity
         events=agent.events,
         caches=(agent.own, agent.swarm_cache),
         outside=agent.deps.outside,
+        claim_advice=agent.deps.claim_advice,
     )
 
 

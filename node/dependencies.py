@@ -24,6 +24,7 @@ from .interfaces import (
     Telemetry,
     Underlay,
 )
+from .model.advice import ClaimAdvice, always_advise
 from .model.host_resources import DEFAULT_ARCHITECTURE
 from .programs.simulated_runtime import SimulatedRuntime
 from .runtime.runtime import Runtime
@@ -80,3 +81,5 @@ class NodeIoDependencies:
     """The machine's architecture, as uname(2) names it."""
     link_queues: LinkQueueTimes = field(default_factory=lambda: defaultdict[int, float](float))
     """The queues of the links between sites. By default, the node shares them with no other node."""
+    claim_advice: ClaimAdvice = always_advise
+    """The cluster's memory of the advice that its user has seen."""

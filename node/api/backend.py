@@ -17,6 +17,7 @@ from ..forming.formation import SwarmLifecycle
 from ..images.images import Images
 from ..images.transfers import ImageTransferManager
 from ..interfaces import NullPortPublisher, RealMachinePortPublisher
+from ..model.advice import ClaimAdvice, always_advise
 from ..model.output import Output
 from ..networks.controller import NetworkController
 from ..observe.system import SystemInfoProvider
@@ -84,6 +85,7 @@ class EngineApiBackend:
     caches: tuple[StoreCache, ...] = ()
     """The host's stores, in which a trace finds names."""
     outside: RealMachinePortPublisher = NullPortPublisher()  # noqa: RUF009 - it has no state
+    claim_advice: ClaimAdvice = always_advise
     limit: AccessLimitEnforcer | None = None
     """The caller's access limit, if the caller is a container.
 

@@ -14,6 +14,7 @@ import msgspec
 from ..containers.access import PRIVILEGED, access_denied_error, check_image_within_access_limit
 from ..images.transfers import ImageTransferManager
 from ..interfaces import Clock
+from ..model.advice import always_advise
 from ..model.container import ContainerRecord
 from ..model.mount import VolumeRecord
 from ..services.access_limits import AccessLimitEnforcer
@@ -87,7 +88,10 @@ def _backend_with_access_limit(backend: EngineApiBackend, limit: AccessLimitEnfo
         limit=limit.access,
         check_names=limit.check_names,
     )
-    return dataclasses.replace(backend, transfers=transfers, builder=builder, limit=limit)
+    # The user does not see what a container is told, so that must not use up her advice.
+    return dataclasses.replace(
+        backend, transfers=transfers, builder=builder, limit=limit, claim_advice=always_advise
+    )
 
 
 class RestrictedEngineApi(EngineApiApp):

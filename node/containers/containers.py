@@ -21,6 +21,7 @@ from ..errors import (
 )
 from ..images.images import Images
 from ..interfaces import Clock
+from ..model.advice import Advice
 from ..model.causes import current_causes
 from ..model.choices import new_id
 from ..model.container import ContainerRecord, ContainerSpec, RestartPolicy
@@ -79,8 +80,6 @@ class Containers:
         self.check_spec, self.check_resources, self.arguments_of = check_spec, check_resources, arguments_of
         self.access = AccessLimitChecker(self._records, self._volumes)
         """Enforces the access limits of containers. The agent replaces it with rules that know services."""
-        self._shown_notices: set[str] = set()
-        """The notices already returned to users; each is shown only once."""
 
     def list(self) -> Sequence[ContainerRecord]:
         """Return all containers, the newest first."""
@@ -150,11 +149,11 @@ class Containers:
         self._gaps.record(gaps_of_options(name_for_user(container), spec.host_config))
         if notice:
             self._gaps.on_stub_in_place_of_program(container)
-        notices = _deduplicate_user_notices(self._shown_notices, notice)
+        notices = [Advice(notice)] if notice else []
         if record.id in catalogue.built_in_image_records() and (
             stand_in := catalogue.stand_in_warning(parse_image_reference(spec.image), image)
         ):
-            notices = [stand_in, *notices]
+            notices = [Advice(stand_in), *notices]
         return container.id, [*notices, *warnings, *self._sandboxes.port_warnings(container)]
 
     async def remove(self, term: str, *, force: bool, volumes: bool = False, link: bool = False) -> None:
@@ -344,13 +343,6 @@ class Containers:
 def _grace_period_s(container: ContainerRecord, timeout_s: int | None) -> int:
     """Return the seconds that `docker stop` waits before SIGKILL. A negative value means forever."""
     return stop_grace_s(container) if timeout_s is None else timeout_s
-
-
-def _deduplicate_user_notices(shown: set[str], *notices: str) -> Sequence[str]:
-    """Return the non-empty messages that the user has not seen yet, and add them to the set ``shown``."""
-    new = [notice for notice in notices if notice and notice not in shown]
-    shown.update(new)
-    return new
 
 
 def _still_running_error(container: ContainerRecord) -> Conflict:

@@ -13,12 +13,14 @@ import sys
 from collections.abc import Callable, Mapping
 from contextlib import AsyncExitStack, closing
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from shoal.kvstore.errors import StoreError
 from shoal.kvstore.mvcc import FIRST_REVISION
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Store
+from shoal.system.advice.seen import claim_advice
 from shoal.system.linux import syscalls
 from shoal.system.machine import descriptor_limit, timeouts
 
@@ -211,6 +213,7 @@ async def _start_node_components(
         swarm_stores=SwarmEtcdManager(config, shown, supervision.pid),
         content=EmptyImageContentStore(machine, f"this host has only built-in images: {OPEN_TO_ALL}"),
         architecture=machine,
+        claim_advice=partial(claim_advice, config.directory.parent),
     )
     if not has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())

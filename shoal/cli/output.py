@@ -17,6 +17,7 @@ from shoal.system.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, S
 from shoal.system.machine.installation import manual_page
 lazy from shoal.cli.rich_console import RichConsole
 lazy from shoal.cluster.record import LAB_OF_CLUSTER, Cluster, cluster_directory_path
+lazy from shoal.system.advice.seen import claim_advice
 
 UNWRAPPED_COLUMNS = ("HOST", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
 """Columns that are never wrapped, because people copy their values."""
@@ -192,15 +193,15 @@ def build_table(columns: Sequence[str], rows: Sequence[Sequence[object]], gap: i
 
 
 def warn_of_slow_path(cluster: Cluster, *, is_plain_loss: bool = False) -> None:
-    """Warn that container traffic is slower during a capture or a fault."""
+    """Warn, once in a cluster's life, that container traffic is slower during a capture or a fault."""
     if cluster.is_simulated:
         return
     if is_plain_loss:
-        click.echo(
-            "While the loss lasts, large transfers are slower than the loss alone would make them.", err=True
-        )
+        advice = "While the loss lasts, large transfers are slower than the loss alone would make them."
     else:
-        click.echo("While a fault or a capture lasts, Shoal forwards large transfers more slowly.", err=True)
+        advice = "While a fault or a capture lasts, Shoal forwards large transfers more slowly."
+    if claim_advice(cluster.directory, advice):
+        click.echo(advice, err=True)
 
 
 def print_next_step(command: str, why: str = "") -> None:

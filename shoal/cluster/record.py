@@ -12,6 +12,7 @@ Each row below shows a path in the cluster's directory and its purpose:
   mqtt.sock           the MQTT broker
   etcd/               data and log of the store; etcd-2/ ... are those of its other members
   swarm-1/ ...        the same for each swarm that was formed with `docker swarm init`
+  seen-advice/        a mark for each warning that is given only once
   broker.log          errors of the MQTT broker
   node-1/             state.db, docker.sock, node.log, output.log
 """

@@ -29,10 +29,10 @@ def run_project(sh, command, script, **keys):
     return int(code), " ".join(" ".join(line for line in lines if "Compose warns" not in line).split())
 
 
-def test_each_container_is_told_of_missing_ids(sh):
+def test_missing_ids_are_announced_once_and_named_at_each_failure(sh):
+    assert REMEDY in sh("rm -f home/default/seen-advice/*; docker create alpine true")
     for script in ("chown 999 /tmp", "chgrp 999 /tmp", "su -s /bin/sh nobody -c true"):
-        warning, container = sh(f"docker create alpine {script}").splitlines()
-        assert REMEDY in warning
+        [container] = sh(f"docker create alpine {script}").splitlines()
         for _ in range(2):
             assert REMEDY in sh(f"fails docker start -a {container}")
         assert REMEDY in sh(f"docker inspect -f '{{{{.State.Error}}}}' {container}")

@@ -6,6 +6,7 @@ from ... import errors
 from ...errors import Conflict, InvalidParameter, NotFound, NotModified
 from ...interfaces import Clock
 from ...model import times
+from ...model.advice import without_seen_advice
 from ...model.ids import short
 from ...model.network import PREDEFINED_NAMES
 from ...runtime.signals import parse_signal
@@ -98,7 +99,8 @@ class ContainerRoutes:
         identity, warnings = await self._containers.create(request.query_value("name"), spec)
         if limit and (spec.port_bindings or spec.publish_all):
             warnings = [*warnings, PORTS_STAY_INSIDE]
-        return json_response({"Id": identity, "Warnings": [*warnings, *ignored_port_warnings(spec)]}, 201)
+        shown = without_seen_advice([*warnings, *ignored_port_warnings(spec)], self._backend.claim_advice)
+        return json_response({"Id": identity, "Warnings": shown}, 201)
 
     @route("POST", "/containers/{name}/start")
     async def start(self, request: Request, name: str) -> Answer:

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from ...images.content import ANONYMOUS
 from ...interfaces import HostPort
+from ...model.advice import Advice, without_seen_advice
 from ...model.network import ANY_IPV4
 from ...model.reference import parse_image_reference
 from ...model.service_spec import ServiceSpec
@@ -34,6 +35,7 @@ class ServiceRoutes:
         self._outside = backend.outside
         self._limit = backend.limit
         self._transfers = backend.transfers
+        self._claim_advice = backend.claim_advice
 
     @route("GET", "/services")
     async def list_services(self, request: Request) -> Answer:
@@ -60,14 +62,15 @@ class ServiceRoutes:
         """Create a service."""
         spec = parse_service_spec(request.json_body())
         warnings = self._spec_warnings(request, spec, ServiceSpec())
-        return json_response(
-            {"ID": await self._services.create(spec, self._limit), "Warnings": warnings}, 201
-        )
+        identity = await self._services.create(spec, self._limit)
+        return json_response({"ID": identity, "Warnings": self._unseen(warnings)}, 201)
 
-    def _spec_warnings(
-        self, request: Request, spec: ServiceSpec, before: ServiceSpec
-    ) -> Sequence[str] | None:
-        """Return the warnings to show when a service is created or updated, or None if there are none.
+    def _unseen(self, warnings: Sequence[str]) -> Sequence[str] | None:
+        """Return the field "Warnings" of a request that has succeeded."""
+        return without_seen_advice(warnings, self._claim_advice) or None
+
+    def _spec_warnings(self, request: Request, spec: ServiceSpec, before: ServiceSpec) -> Sequence[str]:
+        """Return the warnings about a service that is created or updated.
 
         The user is warned if a published port cannot be opened on the real machine, or if a Go template in
         the spec has a problem. Sending registry credentials also causes a warning, because Shoal does not
@@ -77,7 +80,7 @@ class ServiceRoutes:
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
         closed = [str(error) for port in wanted if (error := self._outside.unavailable_error(port))]
-        return [*closed, *private, *template_warnings(spec), *self._stand_in_warnings(spec, before)] or None
+        return [*closed, *private, *template_warnings(spec), *self._stand_in_warnings(spec, before)]
 
     def _stand_in_warnings(self, spec: ServiceSpec, before: ServiceSpec) -> list[str]:
         """Warn if tasks may run an imitation. For `latest`, other hosts do even if this one has pulled it."""
@@ -95,7 +98,7 @@ class ServiceRoutes:
             found and found.id in catalogue.built_in_image_records()
         )
         warning = catalogue.stand_in_warning(name, image) if image and is_imitated else ""
-        return [f"WARNING: on each host that has not pulled it, {warning}"] if warning else []
+        return [Advice(f"WARNING: on each host that has not pulled it, {warning}")] if warning else []
 
     @route("POST", "/services/{id}/update")
     async def update_service(self, request: Request, term: str) -> Answer:
@@ -106,7 +109,7 @@ class ServiceRoutes:
             return json_response({"Warnings": None})
         warnings = self._spec_warnings(request, spec, self._services.find(term).spec)
         await self._services.update(term, version, spec, self._limit)
-        return json_response({"Warnings": warnings})
+        return json_response({"Warnings": self._unseen(warnings)})
 
     @route("GET", "/services/{id}")
     async def inspect_service(self, request: Request, term: str) -> Answer:

@@ -31,6 +31,7 @@ from ...keeper.clocks import kernel_supports_clock_faults
 from ...keeper.mounts import MountRequestHandlers, MountSource
 from ...keeper.own_id import OwnId, of_container
 from ...keeper.requests import FileRequestHandlers, ProgramRequestHandlers
+from ...model.advice import Advice
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.gaps import Gap
 from ...model.ids import short
@@ -161,13 +162,13 @@ class CrunRuntime:
         warnings = [
             *await self._foreign_folders(container),
             *await self._hidden_python(container),
-            await self._borrowed_packages(container),
+            Advice(await self._borrowed_packages(container)),
             await OwnIdChooser(container, keeper, sources).warning(),
         ]
         if any(mount.host_path == NAMESPACES for mount in container.mounts):
             warnings.append(NO_NAMESPACES)
         if keeper.remedy and not names_own_uid(container.spec):
-            warnings.append(limitations.describe_missing_ids(keeper.remedy))
+            warnings.append(Advice(limitations.describe_missing_ids(keeper.remedy)))
         return [*filter(None, warnings)]
 
     async def _foreign_folders(self, container: ContainerRecord) -> list[str]:

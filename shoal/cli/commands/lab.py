@@ -18,7 +18,9 @@ from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, ru
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.search_options import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
+from shoal.cluster.directories import cluster_directory_path
 from shoal.course.students import LANGUAGES, STUDENT
+from shoal.system.advice.seen import remember_advice_in
 from shoal.system.advice.suggestions import CLUSTER_VARIABLE, docker_env_command, suggested_command
 from shoal.system.machine.installation import manual_page
 lazy from shoal.cli.in_container import compose_hosts
@@ -174,6 +176,7 @@ def _start_or_resume_cluster(place: StudentLabFolder, name: str, *, is_live: boo
         click.echo(f"The lab's cluster runs already, and keeps your work. {anew}", err=True)
     else:
         place.start_cluster(name, is_live=is_live, log=partial(click.echo, err=True))
+    remember_advice_in(cluster_directory_path(name))
 
 
 def _make_room_in_console(name: str) -> None:

@@ -21,6 +21,7 @@ from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, cluster_names, load
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.scenario.files.node_settings import announce_settings
+from shoal.system.advice.seen import remember_advice_in
 from shoal.system.advice.suggestions import docker_env_command, suggested_command
 from shoal.web.address import serve_live_page_on_demand
 lazy from shoal.cli.commands.status import gather_status, render_status
@@ -164,6 +165,7 @@ def command(
         return
     stopped = find_resumable_cluster(name)
     cluster = _start_or_resume(requested, stopped, is_simulated=is_simulated)
+    remember_advice_in(cluster.directory)
     if (topology := cluster.topology) is not None:
         sites = (f"{site} ({', '.join(hosts) or 'no hosts'})" for site, hosts in topology.sites.items())
         click.echo(f"Sites: {', '.join(sites)}.", err=True)
@@ -252,6 +254,7 @@ def _report_changes(before: Cluster, after: Cluster) -> None:
 
 def _connect_to_compose_hosts() -> None:
     cluster, page = compose_hosts.connect()
+    remember_advice_in(cluster.directory)
     click.echo(f"Cluster {cluster.name}: connected to the hosts that Docker Compose has started.", err=True)
     if stopped := [entry.config.name for entry in cluster.nodes if not entry.is_alive]:
         status = suggested_command("status")

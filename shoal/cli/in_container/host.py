@@ -11,6 +11,7 @@ from shoal.node.config import CONTROL_PORT, ConfigError
 from shoal.node.edge.fast_path import process as fast_path
 from shoal.node.edge.sockets.address_discovery import discover_node_address, resolve_auto_settings
 from shoal.node.settings import AUTO
+from shoal.system.advice.seen import remember_advice_in
 from shoal.system.machine import timeouts
 lazy from shoal.scenario.files.load import ScenarioError
 lazy from shoal.scenario.files.sites_file import load_topology
@@ -53,6 +54,7 @@ def _discover_settings() -> dict[str, str]:
             f'there is no certificate for a host "{name}": '
             f"its container must have one of the names {project}-node-1 to {project}-node-{HOSTS_MAX}"
         )
+    remember_advice_in(Path.home())  # all hosts share this volume
     return settings | {
         "role": "manager" if name in MANAGERS else "worker",
         "directory": str(Path.home() / name),

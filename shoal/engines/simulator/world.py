@@ -35,6 +35,7 @@ from shoal.node.api.http import Request, Response
 from shoal.node.config import LanNeighborAddresses, NodeConfig
 from shoal.node.dependencies import NodeIoDependencies, StoreAndRpcInterceptors
 from shoal.node.interfaces import NullPluginTransport, NullPortPublisher, Plugins, RealMachinePortPublisher
+from shoal.node.model.advice import ClaimAdvice, always_advise
 from shoal.node.model.mount import MountPoint
 from shoal.node.tasks import exception_event_fields
 from shoal.node.topology import Topology
@@ -104,6 +105,7 @@ class Host:
     """Whether it may run users' Python programs, which can mount files of this machine."""
     bind_source: Callable[[MountPoint], str] = lambda mount: mount.source
     """Returns the path of this machine that a bind mount shows."""
+    claim_advice: ClaimAdvice = always_advise
 
     @property
     def agent(self) -> Agent | None:
@@ -248,6 +250,7 @@ class World:
         )
         return NodeIoDependencies(
             outside=host.outside,
+            claim_advice=host.claim_advice,
             clock=NodeClock(self.loop, owner),
             underlay=underlay,
             control=self.transport.control_interface_for(host.config.underlay_address),

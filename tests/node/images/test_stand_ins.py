@@ -1,4 +1,4 @@
-"""An imitation is never silent, and a Compose project gets one only if the user has chosen that."""
+"""A cluster warns of each imitation, and a Compose project gets one only if the user has chosen that."""
 
 import json
 import socket
@@ -14,10 +14,18 @@ IMITATION = "built-in imitation, not the original"
 TRY = "shoal try --budget 1s --in app {} -- true"
 
 
+@pytest.fixture
+def newcomer(sh):
+    """The terminal of a user who has seen no warning yet."""
+    sh("rm -f home/default/seen-advice/*")
+    return sh
+
+
 @pytest.mark.parametrize("name", ["nginx", "alpine:3.22"])
-def test_each_container_gets_the_warning_on_stderr(sh, name):
-    for _ in range(2):
-        assert f'"docker pull {name}"' in sh(f"docker rm $(docker create {name})", is_whole=True)
+def test_the_first_container_of_a_cluster_gets_the_warning_on_stderr(newcomer, name):
+    create = f"docker rm $(docker create {name})"
+    assert f'"docker pull {name}"' in newcomer(create, is_whole=True)
+    assert "original" not in newcomer(f"{create}; on node-2 rm $(on node-2 create {name})", is_whole=True)
 
 
 @pytest.mark.parametrize("name", ["python", "host", "nginx:built-in", "base"])
@@ -25,12 +33,12 @@ def test_other_names_get_none(sh, name):
     assert "original" not in sh(f"docker rm $(docker create {name})", is_whole=True)
 
 
-def test_services_and_builds_get_it(sh):
+def test_services_and_builds_get_it(newcomer):
     for command in (
         "docker service create -d --name idle --replicas 0 nginx; docker service rm idle",
         "echo 'FROM nginx' | docker build -",
     ):
-        assert '"docker pull nginx"' in sh(command, is_whole=True)
+        assert '"docker pull nginx"' in newcomer(command, is_whole=True)
 
 
 @pytest.fixture

@@ -42,6 +42,7 @@ from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.node.state.keys import ROOT
 from shoal.runs.sequence import set_up_and_execute_steps
 from shoal.scenario.files.load import parse
+from shoal.system.advice.seen import claim_advice
 from shoal.testbed.interface import StepFailed
 
 HURRY_S_MAX = 120.0
@@ -79,7 +80,7 @@ class Simulation:
         """Create the simulated cluster. Raises ConfigError, ScenarioError, Failed.
 
         For a replay, ``recorded`` holds the ids, addresses and ports that the nodes must reuse. The
-        cluster's ``directory`` keeps the versions of mounted files.
+        cluster's ``directory`` keeps the versions of mounted files, and the advice that has been given.
         """
         self.outputs: list[tuple[int, Output]] = []
         self.entries: list[recording.Timed] = []
@@ -98,13 +99,13 @@ class Simulation:
         self._applied = -1
         """The number of inputs so far; -1 while the world starts."""
         try:
-            self.run_coroutine(self._create_world(initial))
+            self.run_coroutine(self._create_world(initial, directory))
         except BaseException:
             self._runner.close()
             raise
         self._applied = 0
 
-    async def _create_world(self, initial: recording.InitialState) -> None:
+    async def _create_world(self, initial: recording.InitialState, directory: Path | None) -> None:
         def configure(world: World) -> None:
             for number, host in enumerate(world.hosts.values()):
                 host.config = replace(host.config, role="manager" if number < initial.managers else "worker")
@@ -113,6 +114,8 @@ class Simulation:
                     lambda text: self.on_warning(text),  # noqa: PLW0108 - on_warning is replaced later
                 )
                 host.has_python, host.bind_source = not initial.is_sealed, self.mounts.source_of
+                if directory is not None:
+                    host.claim_advice = partial(claim_advice, directory)
             world.new_rng = lambda node, part: RecordedRng(f"{world.seed}/{part}", self.choices, node)
             if initial.is_migrated:
                 old_recordings.apply_legacy_behavior(world, initial.earlier_inputs, lambda: self._applied)
