@@ -23,6 +23,7 @@ from tests.checks.markdown import text_at
 from tests.e2e.in_order import check_order
 from tests.support.readme import KV_PAGE
 from tests.support.session import NEEDS_ROOT, need_command
+from tests.tools.samples.declarations import samples
 
 ROOT = Path(__file__).parents[2]
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
@@ -32,6 +33,7 @@ PAGE_S = 600.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
 TEACHING = "docs/reference/course/teaching.md"
+LECTURE = "docs/guides/follow-a-lecture.md"
 SERVICES = "docs/reference/cluster/services.md"
 README = f"README.md {KV_PAGE} {SERVICES}#update-without-losing-a-request {TEACHING}#grade-a-class"
 FIRST_STEPS = (TOUR, README)
@@ -104,6 +106,28 @@ SEEN = {
         "3 packets received",
         "PASSED: What a write to etcd costs",
     ),
+    LECTURE: (
+        "macvlan null overlay",
+        "/var/run/docker/netns/",
+        "no name shop on this network",
+        "1 packets received",
+        "192.168.65.2/24",
+        "from 192.168.65.128",
+        "into the tunnel",
+        "80/tcp -> 0.0.0.0:8080",
+        "DNAT rule of port 8080",
+        "lives on node-3",
+        "watch event",
+        "is behind the VXLAN tunnel to node-3",
+        "the lease of node-3 ends",
+        "replaces the tasks of node-3",
+        "Down",
+        "web is gone",
+        "does not have a leader",
+        "Healed 1 fault",
+        "1 packets received",
+        "Deleted cluster default",
+    ),
     "docs/guides/take-or-teach-a-course.md": (
         "# Lab 9: Unique ids",
         "What does a node know",
@@ -152,6 +176,7 @@ FOR_RELEASES = (
     f"{TEACHING}#submissions {TEACHING}#gradescope {TEACHING}#write-a-lab",
     "docs/guides/take-or-teach-a-course.md",
     "docs/guides/run-a-cluster.md",
+    LECTURE,
     f"{SERVICES}#run-a-service",
     f"{SERVICES}#stacks",
 )
@@ -203,9 +228,14 @@ def toured(environment: dict[str, str]) -> str:
 
 
 def pasted(page: str, home: Path, environment: dict[str, str]) -> str:
-    """Run the blocks of these pages or sections, separated by spaces, in one shell; return the output."""
+    """Run the blocks of these pages or sections, separated by spaces, in one shell; return the output.
+
+    Of a page whose samples form a session, it runs their commands.
+    """
     text = SEEDS.sub(f"--seeds {SEEDS_PLAYED}", "".join(text_at(ROOT, link) for link in page.split()))
-    blocks = [f"echo '== block {number}'\n{block}" for number, block in enumerate(BLOCK.findall(text), 1)]
+    session = [line for one in samples(text) if one.session for line in one.script.commands[one.own]]
+    to_paste = session or BLOCK.findall(text)
+    blocks = [f"echo '== block {number}'\n{block}" for number, block in enumerate(to_paste, 1)]
     here = home / "here"
     here.mkdir()
     for name in (".venv", "examples"):

@@ -28,10 +28,12 @@ def outputs_of(script: Script, *, reuse: bool) -> list[str]:
 
 
 def renew_page(page: Path, *, only_stale: bool, reuse: bool) -> None:
-    for sample in samples(page.read_text()):
-        if only_stale and sample.is_intact:
+    found = samples(page.read_text())
+    stale = {sample.script for sample in found if not sample.is_intact}
+    for sample in found:
+        if only_stale and sample.script not in stale:
             continue
-        print(f"{page.relative_to(ROOT)}: {sample.script.commands[-1]}", flush=True)
+        print(f"{page.relative_to(ROOT)}: {sample.script.commands[sample.own][-1]}", flush=True)
         renewed = sample.renewed(outputs_of(sample.script, reuse=reuse))
         text = page.read_text()  # a run can take minutes, during which its author goes on writing
         if sample.source not in text:

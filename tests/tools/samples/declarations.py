@@ -4,7 +4,7 @@ import hashlib
 import re
 import textwrap
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 BLOCK = re.compile(
     r"^(?:<!-- sample\n(?P<declaration>(?:(?!-->).*\n)*)-->\n+)?"
@@ -12,7 +12,7 @@ BLOCK = re.compile(
     re.MULTILINE,
 )
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n", re.MULTILINE)
-KEYS = ("before", "file", "keep", "exit", "images", "digest")
+KEYS = ("before", "file", "keep", "exit", "images", "session", "digest")
 GAP = "..."
 
 
@@ -39,6 +39,12 @@ class Sample:
     settings: tuple[tuple[str, str], ...]
     script: Script
     body: str
+    own: slice
+    """Which of the script's commands the block shows. The others belong to other samples of its session."""
+
+    @property
+    def session(self) -> str:
+        return dict(self.settings).get("session", "")
 
     @property
     def is_intact(self) -> bool:
@@ -46,11 +52,11 @@ class Sample:
 
     def renewed(self, outputs: Sequence[str]) -> str:
         """Return the new source, given what each command has printed."""
-        printed = [[line.rstrip() for line in output.splitlines()] for output in outputs]
+        printed = [[line.rstrip() for line in output.splitlines()] for output in outputs[self.own]]
         patterns = [value for key, value in self.settings if key == "keep"]
         is_kept = iter(_choose([line for lines in printed for line in lines], patterns))
         shown = []
-        for command, lines in zip(self.script.commands, printed, strict=True):
+        for command, lines in zip(self.script.commands[self.own], printed, strict=True):
             shown.append(f"$ {command}")
             for line in lines:
                 if not next(is_kept):
@@ -74,7 +80,20 @@ def digest(content: bytes) -> str:
 
 def samples(page: str) -> list[Sample]:
     """Return the samples in the text of a page. Raises SampleError."""
-    return [_sample(block, page) for block in BLOCK.finditer(page) if block["declaration"] is not None]
+    found = [_sample(block, page) for block in BLOCK.finditer(page) if block["declaration"] is not None]
+    return [_in_session(sample, found) if sample.session else sample for sample in found]
+
+
+def _in_session(sample: Sample, found: Sequence[Sample]) -> Sample:
+    """Give a sample the script of its whole session."""
+    commands: list[str] = []
+    own = sample.own
+    for other in found:
+        if other is sample:
+            own = slice(len(commands), len(commands) + len(sample.script.commands))
+        if other.session == sample.session:
+            commands += other.script.commands
+    return replace(sample, script=Script(tuple(commands)), own=own)
 
 
 def problems(page: str) -> Iterator[str]:
@@ -110,7 +129,9 @@ def _sample(block: re.Match[str], page: str) -> Sample:
     )
     if not script.commands:
         raise SampleError('a sample needs a line that begins with "$ "')
-    return Sample(block[0], tuple(settings), script, block["body"])
+    if values["session"] and script != Script(script.commands):
+        raise SampleError('a sample of a session can only have "keep": its reader types every command')
+    return Sample(block[0], tuple(settings), script, block["body"], slice(None))
 
 
 def _file(setting: str, page: str) -> tuple[str, str]:
