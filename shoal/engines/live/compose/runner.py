@@ -201,17 +201,19 @@ class ComposeProjectRunner:
         with self.excusing_own_trouble():
             await self._prepare_hosts()
             docker.hooks = ComposeHooks(self._testbed, docker, self._run_once)
+            unchecked = {may_fail} if isinstance(may_fail, str) else {*may_fail}
             for name, service in project.services_in_dependency_order.items():
                 for other, how in service.get("depends_on", {}).items():
-                    await self._wait_for_dependency(docker, other, how)
+                    if not await self._wait_for_dependency(docker, other, how):
+                        unchecked.add(other)
                 for node in dict.fromkeys(project.hosts_of(name)):
                     await self._start_service(docker, name, node)
-            unchecked = [may_fail] if isinstance(may_fail, str) else may_fail
             for name in project.services_in_dependency_order:
                 if name not in unchecked:
                     await self.wait_for_service(docker, name, ends=False)
 
-    async def _wait_for_dependency(self, docker: DockerClient, service: str, how: Mapping[str, Any]) -> None:
+    async def _wait_for_dependency(self, docker: DockerClient, service: str, how: Mapping[str, Any]) -> bool:
+        """Wait for a condition of `depends_on`; False if it has failed, but is not required."""
         if service in self.project.services_in_dependency_order and how["condition"] != "service_started":
             try:
                 await self.wait_for_service(docker, service, ends=how["condition"] == COMPLETED)
@@ -219,6 +221,8 @@ class ComposeProjectRunner:
                 if how.get("required", True):
                     raise
                 self._warn(f"{error}, but it is not required")
+                return False
+        return True
 
     @contextmanager
     def excusing_own_trouble(self) -> Iterator[None]:

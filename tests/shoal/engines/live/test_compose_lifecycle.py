@@ -24,10 +24,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.usefixtures("crun"
 COMPOSE = str(Path(sys.executable).with_name("docker-compose"))  # Debian's Compose has no hooks yet
 HOOKS = """
 services:
+  optional: {image: "alpine:built-in", command: ["false"]}
   web:
     image: alpine:built-in
     init: true
     command: [sleep, "600"]
+    depends_on: {optional: {condition: service_completed_successfully, required: false}}
     scale: 3
     labels: {shoal.data: ""}
     volumes: [".:/out"]
