@@ -15,6 +15,8 @@ ROOMY_LINES = 40
 """A longer trace is told briefly: hosts share more lines, and the details that say least are left out."""
 LINES_MAX = 400
 DETAILS_MAX = 12
+CHECKS_MAX = 16
+"""If the checks of silent hosts take more lines, each host's are summed up."""
 SHARED_S = 0.25
 """Hosts share a line only if they do the same within this time."""
 _READ = re.compile(r"(GET|HEAD) .*|POST .*/(wait|attach|resize)|gRPC (Inject|Heal)")
@@ -37,7 +39,10 @@ def tell(story: Story, entries: Sequence[Entry]) -> Account:
     told = [entry for entry in entries if entry.id not in reads]
     lines, notes = _merge_hosts(_merge_repeats(_list_lines(told, is_brief=False)), with_rows=False), []
     if is_brief := sum(1 + len(line.details) for line in lines) > ROOMY_LINES:
-        lines = _merge_events(_merge_hosts(_merge_repeats(_list_lines(told, is_brief=True)), with_rows=True))
+        lines = _list_lines(told, is_brief=True)
+        if len({(*line.sources, *line.targets, line.text) for line in lines if line.check}) > CHECKS_MAX:
+            lines = _sum_up_checks(lines)
+        lines = _merge_events(_merge_hosts(_merge_repeats(lines), with_rows=True))
     for line in lines:
         _shorten(line)
     parties = {(entry.kind, entry.source, entry.target) for entry in told if not entry.is_heartbeat}
@@ -63,7 +68,9 @@ def describe_gaps(story: Story) -> list[str]:
         by_reason = defaultdict(list)
         for host, reason in hosts.items():
             by_reason[reason].append(host)
-        notes += [template.format(", ".join(names), reason) for reason, names in by_reason.items()]
+        for reason, names in by_reason.items():
+            said = re.sub(r"^it\b", "each", re.sub(r"^its\b", "each one's", reason)) if names[1:] else reason
+            notes.append(template.format(", ".join(names), said))
     if story.left_out:
         notes.append(f"The trace is full: at least {story.left_out} later steps are left out.")
     return notes
@@ -132,8 +139,33 @@ def _merge_repeats(lines: list[Line]) -> list[Line]:
         merged.append(line)
     for first, *others in repeats.values():
         if others:
-            first.text += f" ({len(others) + 1} times in {others[-1].at_s - first.at_s:.1f} s)"
+            first.text += _times([first, *others])
     return merged
+
+
+def _sum_up_checks(lines: list[Line]) -> list[Line]:
+    """Give all calls in which a host checks its peers with one outcome a single line."""
+    merged: list[Line] = []
+    groups: dict[tuple[str, str], list[Line]] = defaultdict(list)
+    for line in lines:
+        if line.check:
+            groups[key := (line.sources[0], line.check)].append(line)
+            if len(groups[key]) > 1:
+                continue
+        merged.append(line)
+    for first, *others in groups.values():
+        if others:
+            first.text = first.check + _times([first, *others])
+            first.targets = _in_order({target for line in (first, *others) for target in line.targets})
+    return merged
+
+
+def _times(repeats: Sequence[Line]) -> str:
+    return f" ({len(repeats)} times in {repeats[-1].at_s - repeats[0].at_s:.1f} s)"
+
+
+def _in_order(hosts: set[str]) -> list[str]:
+    return sorted(hosts, key=lambda name: (len(name), name))
 
 
 def _merge_hosts(lines: list[Line], *, with_rows: bool) -> list[Line]:
@@ -150,7 +182,7 @@ def _merge_hosts(lines: list[Line], *, with_rows: bool) -> list[Line]:
             merged.append(line)
         else:
             known, new = (first.sources, line.sources) if is_report else (first.targets, line.targets)
-            known[:] = sorted({*known, *new}, key=lambda name: (len(name), name))
+            known[:] = _in_order({*known, *new})
     return merged
 
 

@@ -47,6 +47,8 @@ class Line(msgspec.Struct, kw_only=True):
     """That of the watch event which has caused it, if one has."""
     subject: str = ""
     """In a brief trace: the container that an event is about, which ``text`` does not name yet."""
+    check: str = ""
+    """For a check of a silent host: the text without its fields, which similar calls can share."""
 
 
 def shorten_ids(text: str) -> str:
@@ -98,7 +100,10 @@ def word_entry(entry: Entry, *, is_brief: bool) -> Line | None:
         text += " (do you reach these?)"
     elif entry.text in _REASONS:
         text += f" ({_REASONS[entry.text]})"
-    return new_line(entry, f"{text}: {entry.fields['answer']}" if "answer" in entry.fields else text)
+    line = new_line(entry, f"{text}: {entry.fields['answer']}" if "answer" in entry.fields else text)
+    if entry.text == "gRPC CheckSuspects" and not entry.is_heartbeat:
+        line.check = f"{entry.text} (who still answers?): {NO_ANSWER if line.is_unanswered else 'answered'}"
+    return line
 
 
 def _word_event(entry: Entry, *, is_brief: bool) -> Line | None:
