@@ -31,10 +31,13 @@ class TraceCommand(click.Command):
             args, ctx.meta[WORDS] = args[:end], args[end + 1 :]
         return super().parse_args(ctx, args)
 
+    def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
+        return ["[OPTIONS]", "{HOST/CONTAINER DESTINATION[:PORT]|-- COMMAND}"]
+
 
 @click.command(cls=TraceCommand)
-@click.argument("source", metavar="[HOST/CONTAINER", type=NODE, required=False)
-@click.argument("destination", metavar="DESTINATION[:PORT] | -- COMMAND]", required=False)
+@click.argument("source", metavar="HOST/CONTAINER", type=NODE, required=False)
+@click.argument("destination", metavar="DESTINATION[:PORT]", required=False)
 @click.option(
     "--for",
     "watch_s",
