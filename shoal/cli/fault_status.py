@@ -1,12 +1,15 @@
 """Shows the active faults of a cluster in `shoal status`."""
 
+import errno
 import time
 from collections.abc import Mapping
 from typing import Any
 
 from shoal.cluster.record import Cluster, ClusterError
+from shoal.node.keeper.disk.fault_files import DiskFault, read_active_faults
 from shoal.node.model.status import NodeStatus
 lazy from shoal.cli.node_calls import try_node_calls
+lazy from shoal.node.chaos.durations import span
 lazy from shoal.node.chaos.table import ActiveFault
 lazy from shoal.scenario.schema.fault_text import (
     CUT_WHILE_AWAY,
@@ -31,16 +34,29 @@ def faults_json(cluster: Cluster, statuses: Mapping[str, NodeStatus | None]) -> 
                 parts.setdefault(seen.fault.id, []).append((entry.config.name, seen))
     faults = [_fault_json(cluster, identity, seen_by) for identity, seen_by in parts.items()]
     for member, back_at in cluster.lost_members.items():
-        faults.append(
-            {
-                "id": "",
-                "kind": "StoreMemberLost",
-                "parts": [{"nodes": [], "what": f"member {member} of the store is down"}],
-                "without_majority": [],
-                "remaining_s": round(max(0.0, back_at - time.time()), 3),
-            }
-        )
+        faults.append(_without_id("StoreMemberLost", [], f"member {member} of the store is down", back_at))
+    for entry in cluster.nodes:
+        for fault in () if entry.is_remote else read_active_faults(entry.config.directory):
+            faults.append(_without_id("Disk", [entry.config.name], _describe_disk(fault), fault.until))
     return faults
+
+
+def _without_id(kind: str, nodes: list[str], what: str, until: float) -> dict[str, Any]:
+    """Return a fault that no host has in its table."""
+    return {
+        "id": "",
+        "kind": kind,
+        "parts": [{"nodes": nodes, "what": what}],
+        "without_majority": [],
+        "remaining_s": round(max(0.0, until - time.time()), 3),
+    }
+
+
+def _describe_disk(fault: DiskFault) -> str:
+    effects = [f"fsync takes {span(fault.delay_s)} longer"] if fault.delay_s else []
+    if fault.error:
+        effects.append("the disk is full" if fault.error == errno.ENOSPC else "the disk fails")
+    return f"{' and '.join(effects)}, in {', '.join(fault.volumes) or 'all data folders'}"
 
 
 def _fault_json(cluster: Cluster, identity: str, seen_by: list[tuple[str, ActiveFault]]) -> dict[str, Any]:

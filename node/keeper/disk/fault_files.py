@@ -36,6 +36,15 @@ class DiskFault:
     """EIO for each write and sync, ENOSPC for writes that need a new block, or 0."""
 
 
+def read_active_faults(directory: Path) -> list[DiskFault]:
+    """Return the disk faults that are neither healed nor over, given a node's ``directory``."""
+    faults = []
+    for path in sorted((directory / FAULTS).glob("*.json")):
+        with contextlib.suppress(FileNotFoundError), path.open() as file:
+            faults.append(DiskFault(**json.loads(file.readline())))
+    return [fault for fault in faults if time.time() < fault.until]
+
+
 class DiskFaultInjectionFile:
     """Injects a disk fault into a node, by writing a file below the node's ``directory``. Raises OSError."""
 
