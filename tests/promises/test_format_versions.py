@@ -129,7 +129,7 @@ def test_a_newer_cluster_is_left_alone(place):
 def test_recordings_that_cannot_be_played_are_refused(place):
     home = place.path / "home/old"
     with place.cluster("lab start 1 --as Ada"):
-        assert place.json("home/old/cluster.json")[MARK] == 6
+        assert place.json("home/old/cluster.json")[MARK] == 7
         start = (home / "saved/start.jsonl").read_text()
         assert json.loads(start.partition("\n")[0])[MARK] == 5
         unknown = '[0.5,{"type":"Teleport"}]\n'
