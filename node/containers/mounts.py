@@ -223,12 +223,17 @@ def _check_bind(fields: Mapping[str, Any]) -> None:
     _check_absolute(fields["Source"])
 
 
-def _check_volume(fields: Mapping[str, Any]) -> None:
-    is_anonymous, subpath = not fields.get("Source"), fields.get("VolumeOptions", {}).get("Subpath")
+def check_subpath(subpath: str, *, is_anonymous: bool) -> None:
+    """Raise InvalidParameter unless the subpath is empty, or lies within a named volume."""
     if subpath and is_anonymous:
         raise InvalidParameter("must not set Subpath when using anonymous volumes")
     if subpath and (subpath.startswith("/") or _clean_path(subpath).partition("/")[0] in ("..", "")):
         raise InvalidParameter("subpath must be a relative path within the volume")
+
+
+def _check_volume(fields: Mapping[str, Any]) -> None:
+    is_anonymous = not fields.get("Source")
+    check_subpath(fields.get("VolumeOptions", {}).get("Subpath") or "", is_anonymous=is_anonymous)
     if is_anonymous and fields.get("ReadOnly"):
         raise InvalidParameter("must not set ReadOnly mode when using anonymous volumes")
 

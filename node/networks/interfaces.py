@@ -5,6 +5,7 @@ The error texts are the engine's (moby: libnetwork/osl/interface_linux.go, libne
 
 import contextlib
 import random
+from collections.abc import Iterable
 from ipaddress import ip_address
 
 from ..drivers.options import check_device_name
@@ -29,7 +30,7 @@ def choose_interface_name(
     Return "" if the network gives containers no interface. Raises Failed or InvalidParameter if the
     endpoint's settings are invalid.
     """
-    _check_link_local_addresses(spec)
+    check_link_local_addresses(spec.link_local)
     if not network.has_interfaces:
         return ""
     prefix = network.options.get(PREFIX_OPTION, "") if network.driver == "bridge" else ""
@@ -87,8 +88,8 @@ def add_link_local_addresses(running: RunningSandbox, interface: str, spec: Endp
             running.sandbox.stack.interfaces[interface].add_address(cidr)
 
 
-def _check_link_local_addresses(spec: EndpointSpec) -> None:
-    """Raises InvalidParameter for an address that is not link-local."""
-    for address in spec.link_local:
+def check_link_local_addresses(addresses: Iterable[str]) -> None:
+    """Raise InvalidParameter for an address that is not link-local."""
+    for address in addresses:
         if not ip_address(address).is_link_local:
             raise InvalidParameter(f"invalid link local IP address: {address}")

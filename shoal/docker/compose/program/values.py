@@ -7,16 +7,31 @@ from typing import Any
 from shoal.docker.compose.deploy import Service
 from shoal.docker.compose.program.keys import REMOVE
 from shoal.node.containers.defaults import validate_container_options
-from shoal.node.containers.mounts import tmpfs_options
+from shoal.node.containers.mounts import check_subpath, tmpfs_options
+from shoal.node.containers.resources import check_resources
 from shoal.node.containers.unsupported_options import ineffective_options
+from shoal.node.dns.files import parse_extra_host
+from shoal.node.drivers.options import DEVICE_NAME_MAX
 from shoal.node.edge.oci.machine import ULIMITS
 from shoal.node.edge.oci.settings import validated_sysctls
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.node.model.container import ContainerSpec
+from shoal.node.networks.interfaces import check_link_local_addresses
 
 _RESTART = re.compile(r"no|always|unless-stopped|on-failure(:\d+)?|none|any|")
 _OF_OWN_NETWORK = ("hostname", "dns", "extra_hosts", "ports", "expose")
 """The keys that a container cannot have in the network namespace of another."""
+_LIMITS = {
+    "mem_limit": "Memory",
+    "memswap_limit": "MemorySwap",
+    "mem_reservation": "MemoryReservation",
+    "mem_swappiness": "MemorySwappiness",
+    "cpu_period": "CpuPeriod",
+    "cpu_quota": "CpuQuota",
+    "cpu_shares": "CpuShares",
+}
+"""The field of HostConfig for each key. Compose prints sizes in bytes."""
+_HOSTNAME_BYTES_MAX = 64
 
 
 def describe_wrong_values(service: Service) -> Iterator[str]:
@@ -27,11 +42,26 @@ def describe_wrong_values(service: Service) -> Iterator[str]:
                 check(service[key])
             except NodeError as error:
                 yield f"cannot start with its {key}: {str(error).rpartition('create failed: ')[2]}"
+    try:
+        check_resources(_limits_of(service))
+    except NodeError as error:
+        yield f"cannot start with its limits on memory and CPU: {error}"
     if service.get("network_mode", "").startswith(("service:", "container:")):
         for key in filter(service.get, _OF_OWN_NETWORK):
             yield f"has {key}, but its network_mode joins another container: move {key} there"
     if service.get("uts") == "host" and service.get("hostname"):
         yield "has both hostname and uts: host: remove one"
+
+
+def _limits_of(service: Service) -> dict[str, int]:
+    """Return the limits as Compose passes them on, where those under `deploy` win."""
+    resources = service.get("deploy", {}).get("resources", {})
+    limits, reservations = resources.get("limits", {}), resources.get("reservations", {})
+    given = {field: service.get(key) for key, field in _LIMITS.items()}
+    given["Memory"] = limits.get("memory") or given["Memory"]
+    given["MemoryReservation"] = reservations.get("memory") or given["MemoryReservation"]
+    given["NanoCpus"] = round(float(limits.get("cpus") or service.get("cpus") or 0) * 1e9)
+    return {field: int(str(value)) for field, value in given.items() if re.fullmatch(r"-?\d+", str(value))}
 
 
 def _check_spec(**fields: Any) -> None:
@@ -59,6 +89,41 @@ def _check_devices(devices: list[str | Mapping[str, str]]) -> None:
 def _check_ulimits(limits: Mapping[str, object]) -> None:
     for name in sorted(limits.keys() - set(ULIMITS)):
         raise InvalidParameter(f"invalid ulimit type: {name}")
+    for name, limit in limits.items():
+        if isinstance(limit, Mapping) and 0 < limit.get("hard", 0) < limit.get("soft", 0):
+            raise InvalidParameter(f"the soft limit of {name} is above its hard limit")
+
+
+def _check_extra_hosts(hosts: list[str] | Mapping[str, object]) -> None:
+    for entry in hosts if isinstance(hosts, list) else ():  # Compose prints NAME=ADDRESS, or NAME:ADDRESS
+        parse_extra_host(re.sub(r"[\[\]]", "", entry.replace("=", ":", 1)), host_gateway="any")
+
+
+def _check_hostname(name: str) -> None:
+    if len(name.encode()) > _HOSTNAME_BYTES_MAX:
+        raise InvalidParameter(f"Linux takes at most {_HOSTNAME_BYTES_MAX} bytes")
+
+
+def _check_mac_address(address: str) -> None:
+    if not re.fullmatch(r"[0-9a-fA-F]{12}", re.sub(r"[:.-]", "", address)):
+        raise InvalidParameter(f"invalid MAC address {address}")
+
+
+def _check_endpoints(networks: Mapping[str, Mapping[str, Any] | None]) -> None:
+    for endpoint in filter(None, networks.values()):
+        if len(name := endpoint.get("interface_name", "")) > DEVICE_NAME_MAX:
+            raise InvalidParameter(f"the interface_name {name} has more than {DEVICE_NAME_MAX} characters")
+        if endpoint.get("mac_address"):
+            _check_mac_address(endpoint["mac_address"])
+        try:
+            check_link_local_addresses(endpoint.get("link_local_ips", ()))
+        except ValueError as error:
+            raise InvalidParameter(str(error)) from None
+
+
+def _check_mounts(mounts: list[Mapping[str, Any]]) -> None:
+    for mount in mounts:
+        check_subpath(mount.get("volume", {}).get("subpath", ""), is_anonymous=not mount.get("source"))
 
 
 def _check_tmpfs(mounts: list[str]) -> None:
@@ -81,8 +146,12 @@ _CHECKS: Mapping[str, Callable[[Any], object]] = {
     "cap_drop": _host_field("CapDrop"),
     "cgroup": _host_field("CgroupnsMode"),
     "devices": _check_devices,
+    "extra_hosts": _check_extra_hosts,
+    "hostname": _check_hostname,
     "ipc": lambda mode: _check_spec(host_config={"IpcMode": mode.replace("service:", "container:")}),
     "isolation": _host_field("Isolation"),
+    "mac_address": _check_mac_address,
+    "networks": _check_endpoints,
     "pid": lambda mode: _check_spec(host_config={"PidMode": mode.replace("service:", "container:")}),
     "platform": _check_platform,
     "restart": _check_restart,
@@ -92,6 +161,7 @@ _CHECKS: Mapping[str, Callable[[Any], object]] = {
     "tmpfs": _check_tmpfs,
     "ulimits": _check_ulimits,
     "uts": lambda mode: _check_spec(uts_mode=mode),
+    "volumes": _check_mounts,
     "working_dir": lambda folder: _check_spec(working_directory=folder),
 }
 """For each key, a function that raises NodeError for a wrong value."""
