@@ -36,7 +36,9 @@ def faults_json(cluster: Cluster, statuses: Mapping[str, NodeStatus | None]) -> 
     for member, back_at in cluster.lost_members.items():
         faults.append(_without_id("StoreMemberLost", [], f"member {member} of the store is down", back_at))
     for entry in cluster.nodes:
-        for fault in () if entry.is_remote else read_active_faults(entry.config.directory):
+        if entry.is_remote:
+            continue
+        for fault in read_active_faults(entry.config.directory):
             faults.append(_without_id("Disk", [entry.config.name], _describe_disk(fault), fault.until))
     return faults
 

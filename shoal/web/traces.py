@@ -117,7 +117,7 @@ class PageTracer:
             return  # it has only read, so far
         account = tell(followed.story, entries)
         if (more := len(account.lines) - LINES_MAX) > 0:
-            account.notes.append(f"The last {more} steps are left out here. `shoal trace` shows more.")
+            account.notes.append(f"The last {more} steps are left out here. A trace in a terminal has them.")
         has_broker = any(entry.target == steps.BROKER for entry in entries)
         value = {
             "title": followed.title,
@@ -149,4 +149,4 @@ def _title_of(mark: str) -> str:
             return words.replace("_", " ")
         case kind, _:
             return _TITLES.get(kind, "A command")
-    return "A command under shoal trace"
+    return "A traced command"

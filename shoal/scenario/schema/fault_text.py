@@ -22,7 +22,7 @@ _INTERNAL: dict[tuple[Plane, ...], str] = {
 }
 """These planes carry updates inside a node, so "no traffic" would not explain their faults."""
 NO_MAJORITY = "no majority of the managers"
-CUT_WHILE_AWAY = "cut off again after shoal restart or resume"
+CUT_WHILE_AWAY = "cut off again once it runs"
 _PLANES = {
     Plane.DATA: "overlay networks",
     Plane.CABLE: "the LAN",

@@ -125,6 +125,8 @@ def test_the_manual_names_each_key_that_is_not_simply_honoured():
         ({"networks": {"n": {"link_local_ips": ["10.0.0.1"]}}}, "link local"),
         ({"volumes": [{"type": "volume", "target": "/t", "volume": {"subpath": "a"}}]}, "Subpath"),
         ({"restart": "sometimes"}, "restart"),
+        ({"dns": ["dns.example"]}, "dns"),
+        ({"healthcheck": {"test": ["CMD", "true"], "interval": "500µs"}}, "healthcheck"),
         ({"devices": [{"source": "/dev/fuse", "permissions": "r"}]}, "devices"),
         ({"network_mode": "service:db", "hostname": "mine"}, "hostname"),
         ({"read_only": True, "configs": [{"source": "inline"}]}, "read_only"),

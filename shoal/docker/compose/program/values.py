@@ -1,5 +1,6 @@
 """Finds the values of a Compose service that hosts would reject or not apply, with the hosts' own checks."""
 
+import ipaddress
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -95,8 +96,24 @@ def _check_ulimits(limits: Mapping[str, object]) -> None:
 
 
 def _check_extra_hosts(hosts: list[str] | Mapping[str, object]) -> None:
-    for entry in hosts if isinstance(hosts, list) else ():  # Compose prints NAME=ADDRESS, or NAME:ADDRESS
+    if not isinstance(hosts, list):
+        return
+    for entry in hosts:  # Compose prints NAME=ADDRESS, or NAME:ADDRESS
         parse_extra_host(re.sub(r"[\[\]]", "", entry.replace("=", ":", 1)), host_gateway="any")
+
+
+def _check_name_servers(servers: list[str]) -> None:
+    for server in servers:
+        try:
+            ipaddress.ip_address(server)
+        except ValueError:
+            raise InvalidParameter(f"{server} is no IP address") from None
+
+
+def _check_healthcheck(check: Mapping[str, object]) -> None:
+    for key in ("interval", "timeout", "start_period", "start_interval"):
+        if re.fullmatch(r"[\d.]+(ns|µs)", str(check.get(key))):  # Compose prints the largest unit that fits
+            raise InvalidParameter(f"{key} cannot be less than 1ms")
 
 
 def _check_hostname(name: str) -> None:
@@ -146,7 +163,9 @@ _CHECKS: Mapping[str, Callable[[Any], object]] = {
     "cap_drop": _host_field("CapDrop"),
     "cgroup": _host_field("CgroupnsMode"),
     "devices": _check_devices,
+    "dns": _check_name_servers,
     "extra_hosts": _check_extra_hosts,
+    "healthcheck": _check_healthcheck,
     "hostname": _check_hostname,
     "ipc": lambda mode: _check_spec(host_config={"IpcMode": mode.replace("service:", "container:")}),
     "isolation": _host_field("Isolation"),
