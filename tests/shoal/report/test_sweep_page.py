@@ -99,7 +99,8 @@ def test_an_axis_follows_the_quantities_and_a_limit_is_named(tmp_path, monkeypat
         result = result_of([], names=(), figures={"speed": 10.0**number, "other": 1.0})
         tables.append(tables_of(result, Label({"x": value})))
     write_sweep_page(tables, "Speed")
-    texts = {text.text: text for text in ET.parse(tmp_path / "plots" / "speed.svg").iterfind(".//{*}text")}
+    drawn = ET.parse(tmp_path / "plots" / "speed.svg").findall(".//{*}text")
+    texts = {text.text: text for text in reversed(drawn)}  # the vertical axis, which comes later, has a 0 too
     first, second, third = (float(texts[value].get("x")) for value in values)
     assert (third - second) / (second - first) == pytest.approx(steps[1] / steps[0], rel=0.01)
     assert "One run, so no interval." in texts
