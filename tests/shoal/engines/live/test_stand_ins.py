@@ -7,7 +7,7 @@ import pytest
 
 from shoal.cluster.record import Cluster, NodeEntry
 from shoal.docker.api.containers import Config, Container
-from shoal.engines.live.compose.runner import ComposeProjectRunner
+from shoal.engines.live.compose.host_checks import reject_substituted_image
 from shoal.engines.live.crash_logs import NodeCrashLogScanner
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock
@@ -59,9 +59,9 @@ async def test_a_project_is_refused_while_the_image_of_an_earlier_failure_is_the
 
     async def check(image_id):
         shown = Container(config=Config(image="docker.io/library/alpine:3.22"), image_id=image_id)
-        docker, project = AsyncMock(), MagicMock()
-        docker.try_inspect.return_value, project._testbed.crash_logs = shown, logs
-        await ComposeProjectRunner._reject_substituted_image(project, docker, "box", "node-1")
+        docker, testbed = AsyncMock(), MagicMock()
+        docker.try_inspect.return_value, testbed.crash_logs = shown, logs
+        await reject_substituted_image(testbed, docker, "box", "node-1")
 
     with closing(NodeCrashLogScanner(cluster, is_new=False)) as logs:
         logs.scan_new_lines()
