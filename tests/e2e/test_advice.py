@@ -37,7 +37,8 @@ def test_hosts_share_the_memory_and_repeat_what_was_discarded(docker_cli):
         for host in node-1 node-2; do
             variables=$(shoal env $host); eval "$variables"
             {docker_cli} create --network host -p 80:80 alpine
-        done"""
+        done
+        {docker_cli} -H "${{DOCKER_HOST/node-2/node-1}}" service create -d alpine"""
     done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     assert done.stderr.count("Shoal's own small image") == 1

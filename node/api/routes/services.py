@@ -98,7 +98,8 @@ class ServiceRoutes:
             found and found.id in catalogue.built_in_image_records()
         )
         warning = catalogue.stand_in_warning(name, image) if image and is_imitated else ""
-        return [Advice(f"WARNING: on each host that has not pulled it, {warning}")] if warning else []
+        text = f"WARNING: on each host that has not pulled it, {warning}"
+        return [Advice(text, topic=warning)] if warning else []
 
     @route("POST", "/services/{id}/update")
     async def update_service(self, request: Request, term: str) -> Answer:
