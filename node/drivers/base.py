@@ -15,7 +15,7 @@ callbacks and do not know each other. All of them build on the host's emulated n
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ..model.network import (
     EndpointOptions,
@@ -55,6 +55,8 @@ class RemoteEndpointAddresses:
     address: str
     mac: str
     underlay_address: str
+    name: str = field(default="", compare=False)
+    """Whose it is, for a trace."""
 
 
 class Driver:

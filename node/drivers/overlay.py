@@ -252,7 +252,9 @@ def _record_row(subnetwork: OverlaySubnetState, peer: RemoteEndpointAddresses, *
     if (recorder := active_recorder()) is not None:
         network, address = subnetwork.segment.name, peer.address.partition("/")[0]
         host = recorder.host_at(peer.underlay_address) or peer.underlay_address
-        recorder.record_row("forwarding", network, address, host, is_added=is_added, mac=peer.mac)
+        recorder.record_row(
+            "forwarding", network, address, host, is_added=is_added, mac=peer.mac, name=peer.name
+        )
 
 
 def _subnet_index(network: NetworkRecord, address: str) -> int:

@@ -187,8 +187,9 @@ class NetworkStateReconciler:
         if endpoint.address and endpoint.mac:
             network = self._swarm.view.networks.get(endpoint.network)
             if network is not None:
+                name = "balancer" if endpoint.is_balancer else endpoint.name
                 peer = RemoteEndpointAddresses(
-                    endpoint.id, endpoint.address, endpoint.mac, member.underlay_address
+                    endpoint.id, endpoint.address, endpoint.mac, member.underlay_address, name
                 )
                 self._drivers[network.driver].add_peer(network, peer)
 

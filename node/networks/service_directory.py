@@ -84,10 +84,10 @@ class ServiceDiscoveryUpdater:
         is_stopping = is_stopping or task.service not in view.services.by_id
         binding = self._refresh_balancing_state(view, network, task)
         self._services[endpoint.id] = task.service
-        if endpoint.id not in binding.addresses:
-            self._record_row(endpoint.network, binding, endpoint.ip_for_family(4), is_added=True)
-        binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
-        binding.back_ends.add_or_update(binding.addresses[endpoint.id], takes_new=not is_stopping)
+        address = binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
+        was_open = binding.back_ends.is_listed_as_open(address)
+        binding.back_ends.add_or_update(address, takes_new=not is_stopping)
+        self._record_row(endpoint.network, binding, address, was_open=was_open)
         self._zones.remove_endpoint(endpoint)
         if network.ingress:
             self.on_ingress_tasks_changed()
@@ -116,8 +116,9 @@ class ServiceDiscoveryUpdater:
         bindings, balancing = self._bindings[endpoint.network], self.balancing.get(endpoint.network)
         binding = bindings[service]
         address = binding.addresses.pop(endpoint.id)
-        self._record_row(endpoint.network, binding, endpoint.ip_for_family(4), is_added=False)
+        was_open = binding.back_ends.is_listed_as_open(address)
         binding.back_ends.remove(address)
+        self._record_row(endpoint.network, binding, address, was_open=was_open)
         if balancing is not None:
             balancing.balancer.remove_connections_to_task(binding.back_ends, address)
         if not binding.addresses:
@@ -127,13 +128,20 @@ class ServiceDiscoveryUpdater:
         if binding.ports:
             self.on_ingress_tasks_changed()
 
-    def _record_row(self, network: str, binding: ServiceBalancingState, task: str, *, is_added: bool) -> None:
-        """Tell a trace that the balancer of a network gains or loses a task, if this host has one there."""
-        recorder = active_recorder()
-        if recorder is not None and network in self.balancing and (binding.address or binding.ports):
+    def _record_row(
+        self, network: str, binding: ServiceBalancingState, task: bytes, *, was_open: bool
+    ) -> None:
+        """Tell a trace if this host's balancer in a network begins or ceases to send a task new connections.
+
+        A task that drains stays in the balancer for its old connections, but has no row in a trace.
+        """
+        recorder, is_open = active_recorder(), binding.back_ends.is_listed_as_open(task)
+        if recorder is None or is_open == was_open:
+            return
+        if network in self.balancing and (binding.address or binding.ports):
             name = getattr(self._swarm.view.networks.get(network), "name", network)
             entry = binding.address or ", ".join(f"port {port.number}" for port in binding.ports)
-            recorder.record_row("balancer", name, entry, task, is_added=is_added)
+            recorder.record_row("balancer", name, entry, str(IPv4Address(task)), is_added=is_open)
 
     def _refresh_balancing_state(
         self, view: View, network: NetworkRecord, task: TaskRecord
@@ -173,7 +181,7 @@ class ServiceDiscoveryUpdater:
         for binding in self._bindings.get(network, {}).values():
             self._add_to_balancer(balancing, binding)
             for address in binding.addresses.values():
-                self._record_row(network, binding, str(IPv4Address(address)), is_added=True)
+                self._record_row(network, binding, address, was_open=False)
 
     def stop_balancing(self, network: str) -> None:
         """Unregister this node's load balancer for a network."""

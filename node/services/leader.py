@@ -82,7 +82,7 @@ class Leader:
         self._wakeup = asyncio.Event()
         self._causes, self._recorder = LeaderCauses(self._cache, self._down_after_s), self._cache.recorder
         self._cache.listeners.append(self._on_store_changes)
-        self._recorder.wait_sources.append(lambda: self._causes.list_waits(is_leading=bool(self._term)))
+        self._recorder.wait_sources.append(lambda: self._causes.list_waits(is_leading=self._is_leading))
 
     def ignore_downtimes(self) -> None:
         """Let no node count as down, because the nodes of a cluster are starting in turn."""
@@ -108,10 +108,10 @@ class Leader:
                 case NetworkRecord() if any(
                     network.is_waiting_for_subnet for network in self._cache.view.networks.values()
                 ):
-                    self._causes.note_swarm_change(change, is_leading=bool(self._term))
+                    self._causes.note_swarm_change(change, is_leading=self._is_leading)
                     self._wakeup.set()
                 case Member() | NodeRecord() | LeaderRecord() | SwarmRecord():
-                    self._causes.note_swarm_change(change, is_leading=bool(self._term))
+                    self._causes.note_swarm_change(change, is_leading=self._is_leading)
                     self._check_all = True
                     self._wakeup.set()
                 case ServiceRecord(id=service) if self._term:
@@ -155,6 +155,11 @@ class Leader:
         is_latest = self._term != 0 and view.revision_of_key(keys.LEADER) == self._term
         return is_latest and self._membership.is_manager
 
+    @property
+    def _is_leading(self) -> bool:
+        """Whether a trace may show this node as the leader. One that is cut off still has its old term."""
+        return self._cache.connected and self._is_leader(self._cache.view)
+
     async def _campaign_for_leadership(self) -> bool:
         """Try to become the swarm's leader, and return whether this node is now the leader.
 
@@ -172,6 +177,7 @@ class Leader:
             return False  # it has resigned
         self._term, self._check_all = term, True
         self._telemetry.emit("leader.elected", node=me.name)
+        self._causes.note_election()
         return True
 
     def _build_election_transaction(self, view: View) -> Transaction:
@@ -267,7 +273,8 @@ class Leader:
         )
         if self._check_all or (down, given_up) != self._gone:
             self._check_all, self._gone = False, (down, given_up)
-            self._causes.note_down(down)
+            if self._is_leading:
+                self._causes.note_down(down)
             self._observations.resync_with_view(view, now)
             self._due |= dict.fromkeys((*view.services.by_id, *view.services.services_with_tasks()), 0.0)
         return sorted(service for service, due in self._due.items() if due <= now)

@@ -48,10 +48,22 @@ class LeaderCauses:
             case Member(name=name), None:
                 self._gone[name] = current_causes()
                 if is_leading and self._tasks_on(name):
-                    pause = f"{self._down_after_s:g} s"
-                    self._recorder.record("note", f"as leader, gives {name} {pause} before its tasks move")
-            case _, Member(name=name):
-                self._gone.pop(name, None)
+                    self._recorder.record("note", self._describe_wait(name))
+            case None, Member(name=name):
+                causes = joined(self._gone.pop(name, ()), current_causes())
+                if is_leading and self._tasks_on(name):
+                    text = f"as leader, calls off the move of the tasks of {name}, which is back in time"
+                    self._recorder.record("note", text, causes=causes)
+
+    def note_election(self) -> None:
+        """Note that this host has become the leader, and takes over the wait for the hosts that are gone."""
+        for name, causes in self._gone.items():
+            if self._tasks_on(name):
+                text = f"{self._describe_wait(name)}, counted from the end of its lease"
+                self._recorder.record("note", text, causes=joined(causes, current_causes()))
+
+    def _describe_wait(self, host: str) -> str:
+        return f"as leader, gives {host} {self._down_after_s:g} s before its tasks move"
 
     def note_down(self, hosts: Set[str]) -> None:
         """Note that these hosts have been without a lease for so long that their tasks are replaced."""

@@ -12,6 +12,7 @@ from shoal.kvstore.store import Delete, KeyChangeEvent, Put, Transaction, WatchE
 
 from ..model import steps
 from ..model.causes import StepRecorder, current_causes, joined
+from ..model.service import TaskRecord
 from ..model.steps import Causes, KeyChange
 from . import keys
 from .codec import UndecodableRecord
@@ -94,6 +95,11 @@ class ChangeRecorder:
         contents = [_decode(event.key, event.item.value) for event in events if event.item is not None]
         words = KeyWords(view, [content for content in contents if not isinstance(content, str)])
         causes, lapsed = {}, self._keys_under_ended_leases(view, events)
+        consequences = {
+            key_of_record(task): self._describe_stop(task)
+            for task in contents
+            if isinstance(task, TaskRecord) and self._is_told_to_stop(view, task)
+        }
         own_member = keys.MEMBERS + self.recorder.host
         is_catching_up = self.is_etcd and (own_member in lapsed or not view.revision_of_key(own_member))
         for event in events:
@@ -111,9 +117,21 @@ class ChangeRecorder:
             if is_catching_up:
                 reasons += self.catch_up_causes()
             causes[key] = self.recorder.record(
-                "watch", "", causes=tuple(reasons), peer=self._peer, change=change
+                "watch", consequences.get(key, ""), causes=tuple(reasons), peer=self._peer, change=change
             )
         return lambda changes: _attribute(changes, self.recorder, causes)
+
+    def _is_told_to_stop(self, view: View, task: TaskRecord) -> bool:
+        """Return whether this new record ends a task that runs on this host."""
+        before, me = view.services.tasks.get(task.id), view.nodes.get(self.recorder.host)
+        if before is None or me is None or task.node != me.id:
+            return False
+        return (
+            before.is_wanted and not task.is_wanted and view.services.task_status(before).state == "running"
+        )
+
+    def _describe_stop(self, task: TaskRecord) -> str:
+        return f"the leader has set its desired state to {task.desired}, so {self.recorder.host} stops it"
 
     def _keys_under_ended_leases(self, view: View, events: Sequence[KeyChangeEvent]) -> dict[str, Causes]:
         deleted, leader = {event.key for event in events if event.item is None}, view.services.leader

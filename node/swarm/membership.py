@@ -211,7 +211,7 @@ class Membership:
                     await self.register_as_member(granted_s)
                     telemetry.emit("member.joined", node=self.me.name)
             except LeaseExpired:
-                self._cache.recorder.adopt(self.store_causes.of_comeback())
+                self.store_causes.note_lapse()
                 telemetry.emit("member.lapsed", node=self.me.name)
                 self.lease = 0
             except (StoreUnavailable, WriteOutcomeUnknown) as error:

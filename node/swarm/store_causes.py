@@ -38,6 +38,11 @@ class StoreConnectionCauses:
         # A renewal can reach etcd before the watch does.
         return self._last.get(True) or (*self.of_return(steps.ETCD), steps.comes_back(self._recorder.host))
 
+    def note_lapse(self) -> None:
+        """Record that etcd has refused a renewal, as the cause of what the running task does next."""
+        text = "hears from etcd that its lease has ended, and takes a new one"
+        self._recorder.adopt(self._recorder.record("note", text, causes=self.of_comeback()))
+
     async def renew_recorded(self, lease: int) -> None:
         """Renew the lease, and record that as a heartbeat. Raises StoreError."""
         at, outcome = self._recorder.wall(), "renewed"
@@ -58,7 +63,7 @@ class StoreConnectionCauses:
             return
         lease = (self.lease_fact,) if self.lease_fact else ()
         if is_connected:
-            text = "reaches etcd again, and asks for the changes that it has missed"
+            text = "watches etcd again, and asks for the changes that it has missed"
             step = self._recorder.record("note", text, causes=causes, withdraws=lease)
         else:
             reason = ", because it reaches no majority of the managers" if self._lacks_majority() else ""

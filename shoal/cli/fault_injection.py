@@ -16,6 +16,7 @@ from msgspec.structs import fields
 
 from shoal.cli.compose_services import expand_compose_service_names
 from shoal.cli.fault_warnings import warnings_about_fault
+from shoal.cli.majority_text import describe_loss_of_majority
 from shoal.cli.node_calls import call_node, call_nodes, try_node_calls
 from shoal.cli.output import (
     combine_click_options,
@@ -47,7 +48,6 @@ from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultSte
 from shoal.scenario.schema.values import Seconds
 from shoal.system.advice.suggestions import suggested_command
 
-NAMED_HOSTS_MAX = 8
 _TYPES = {Seconds: SPAN, "fraction": FRACTION, "bandwidth": BANDWIDTH, "bytes": BYTES}
 
 
@@ -226,7 +226,9 @@ def inject_and_print_fault(
     if outsiders:
         click.echo(f"{outsiders[0].upper()}{outsiders[1:]}.", err=True)
     if outvoted or (node_injections[0][1].scope.cuts and cluster.etcd_endpoints):
-        click.echo(_describe_loss_of_majority(outvoted, len(entries)), err=True)
+        first, running = node_injections[0][1], [entry.config for entry in entries]
+        flap_s = first.kind.period_s if isinstance(first.kind, Partition) else 0.0
+        click.echo(describe_loss_of_majority(outvoted, running, first.duration_s, flap_s), err=True)
     for message in warnings:
         click.echo(message, err=True)
     planes = {plane for _, injection in node_injections for plane in injection.scope.planes}
@@ -237,17 +239,6 @@ def inject_and_print_fault(
             warn_of_slow_path(cluster, is_plain_loss=True)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     print_next_step(command if command.startswith("docker ") else suggested_command(command, name), why)
-
-
-def _describe_loss_of_majority(outvoted: Sequence[str], hosts: int) -> str:
-    if not outvoted:
-        return "No host is cut off from a majority of the managers, so none goes down."
-    if len(outvoted) == hosts:
-        return "No side has a majority of the managers, so the swarm refuses all changes. Containers run on."
-    if len(outvoted) == 1:
-        return f"{outvoted[0]} reaches no majority of the managers: it goes down, and its tasks move."
-    names = ", ".join(outvoted) if len(outvoted) <= NAMED_HOSTS_MAX else f"{len(outvoted)} hosts"
-    return f"{names} reach no majority of the managers: they go down, and their tasks move."
 
 
 def aim_at_site_members(cluster: Cluster, step: FaultStep) -> FaultStep:

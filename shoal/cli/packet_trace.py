@@ -278,6 +278,7 @@ class ClusterCapture:
     faults: tuple[NodeFault, ...]
     missed: tuple[str, ...]
     dropping_links: tuple[Route, ...] = ()
+    cut_off: tuple[str, ...] = ()
 
 
 def _send_and_follow(cluster: Cluster, sender: ProbeSender, probe: Probe) -> PacketPath:
@@ -318,7 +319,8 @@ async def capture_during[Result](
         if _has_acted(seen, before.get((name, identity))) and FRAME_PLANES & set(seen.fault.scope.planes)
     ]
     dropping = tuple(count_link_drops(statuses.values()) - drops_before)
-    return ClusterCapture(cluster, steps, tuple(faults), missed, dropping), result
+    cut_off = tuple(dict.fromkeys(name for (name, _), seen in after.items() if seen.cuts_store))
+    return ClusterCapture(cluster, steps, tuple(faults), missed, dropping, cut_off), result
 
 
 def _has_acted(seen: ActiveFault, before: ActiveFault | None) -> bool:
@@ -349,7 +351,9 @@ def path_of_probe(
         blame = blame._replace(
             suspects=tuple(fault for fault in blame.suspects if not _is_short_delay(fault))
         )
-    arp_error = describe_unanswered_arp(walk, address, is_free_of_faults=not blame.suspects)
+    arp_error = describe_unanswered_arp(
+        walk, address, is_free_of_faults=not blame.suspects, cut_off=capture.cut_off
+    )
     return PacketPath(
         steps=tuple(walk),
         answered=code == 0,

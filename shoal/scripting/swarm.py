@@ -147,8 +147,8 @@ class Swarm(ComposeAndTrafficMixin):
         """Cut groups of hosts off from each other for ``seconds``.
 
         A group is a list of hosts and sites, or one name. A single group is cut off from all other hosts.
-        A host that no longer reaches a majority of the managers goes down, and its tasks move. With
-        ``planes``, such as ``["data"]``, only that traffic is cut.
+        A host that no longer reaches a majority of the managers counts as Down once its lease ends, and
+        15 s later its tasks move. With ``planes``, such as ``["data"]``, only that traffic is cut.
         """
         sides = [[group] if isinstance(group, str) else group for group in groups]
         rest = all_others(sides[0], self.hosts, self._session.testbed.topology) if len(sides) == 1 else ()

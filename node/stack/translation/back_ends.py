@@ -57,6 +57,10 @@ class BalancerBackendPool:
         self._apply_delayed_updates()
         return self._takes_new.get(address, False)
 
+    def is_listed_as_open(self, address: bytes) -> bool:
+        """Return whether a task accepts new connections, without asking a fault for held-back updates."""
+        return self._takes_new.get(address, False)
+
     def choose_next_task(self) -> bytes | None:
         """Return the next task in round-robin order; None if no task accepts new connections."""
         self._apply_delayed_updates()

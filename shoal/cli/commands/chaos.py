@@ -78,8 +78,9 @@ def command() -> None:
 def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) -> None:
     """Cut the network between groups of hosts. A single group is cut off from all other hosts.
 
-    As on Docker, a host that no longer reaches a majority of the managers goes down: it refuses changes to
-    the swarm, and its tasks move. --plane, --network, --port, --protocol and --flows cut only that traffic.
+    As on Docker, a host that no longer reaches a majority of the managers refuses changes to the swarm,
+    while its containers run on. If the cut lasts, it counts as Down, and later its tasks move. --plane,
+    --network, --port, --protocol and --flows cut only that traffic.
 
     Separate the hosts of a group with commas. A site stands for its hosts, and for your machine if it lies
     there. With --container, the partition cuts off containers instead of hosts.

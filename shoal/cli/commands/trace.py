@@ -1,13 +1,14 @@
 """shoal trace: shows the path of a ping or connection (packet_trace.py), or what a command causes."""
 
 import os
+import shlex
 import shutil
 import sys
 
 import click
 import msgspec
 
-from shoal.cli.output import json_option, name_option, print_json, print_next_step, warn_of_slow_path
+from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import NODE, TIME
 from shoal.cli.trace_text import format_path, warnings_about, wrap_to_width
 from shoal.cluster.capture.hops import Hop
@@ -22,6 +23,11 @@ WORDS = "shoal.traced_command"
 """The key in click's ``meta`` of the words after `--`."""
 
 
+def _is_program(word: str) -> bool:
+    """Return whether a word names a program. The source of a packet has a slash or a colon."""
+    return word in ("docker", "shoal") or ("/" not in word and shutil.which(word) is not None)
+
+
 class TraceCommand(click.Command):
     """Keeps the words after `--` apart, which click would take for the other arguments."""
 
@@ -29,6 +35,10 @@ class TraceCommand(click.Command):
         if "--" in args:
             end = args.index("--")
             args, ctx.meta[WORDS] = args[:end], args[end + 1 :]
+        elif args and _is_program(args[0]) and not ctx.resilient_parsing:
+            raise click.UsageError(
+                f'to trace a command, put "--" before it: shoal trace -- {shlex.join(args)}', ctx
+            )
         return super().parse_args(ctx, args)
 
     def collect_usage_pieces(self, ctx: click.Context) -> list[str]:
@@ -106,7 +116,6 @@ def _trace_packet(source: str, destination: str | None, name: str, *, as_json: b
             [_hop_as_json(step, reason) for step, reason in zip(walk.steps, walk.reasons, strict=True)]
         )
     else:
-        warn_of_slow_path(cluster)
         width = shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
         click.echo("\n".join(line for whole in format_path(walk) for line in wrap_to_width(whole, width)))
         if walk.culprits or walk.suspects:

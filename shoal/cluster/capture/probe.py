@@ -96,10 +96,13 @@ def _is_stuck(hop: Hop) -> bool:
     return hop.point.stage == "deliver" and is_addressee and not (hop.following or hop.verdict or is_accepted)
 
 
-def describe_unanswered_arp(hops: Sequence[Hop], destination: str, *, is_free_of_faults: bool = True) -> str:
+def describe_unanswered_arp(
+    hops: Sequence[Hop], destination: str, *, is_free_of_faults: bool = True, cut_off: Sequence[str] = ()
+) -> str:
     """Describe the ARP request or neighbour solicitation that got no reply; "" if there is none.
 
-    ``is_free_of_faults`` says that no fault can have kept the reply away.
+    ``is_free_of_faults`` says that no fault can have kept the reply away. ``cut_off`` are the hosts that a
+    partition leaves without a majority.
     """
     asked: dict[bytes, Hop] = {}
     for hop in hops:
@@ -112,6 +115,11 @@ def describe_unanswered_arp(hops: Sequence[Hop], destination: str, *, is_free_of
     packed, hop = asked.popitem()
     address, protocol = format_ip(packed), "ARP" if len(packed) == 4 else "neighbour discovery"
     who = f"nobody at {hop.point.interface} of {hop.node} answers {protocol} for {address}"
+    if address == destination and is_free_of_faults and cut_off:
+        return (
+            f"{who}: no host or container within reach has this address. A partition cuts off "
+            f"{', '.join(cut_off)}, and hosts remove the rows of the containers on the other side"
+        )
     if address == destination:
         return f"{who}: no host or container there has this address" if is_free_of_faults else who
     return f"{who}, the next hop of {hop.node} to {destination}"

@@ -48,7 +48,7 @@ def explain_hop(hop: Hop, nodes: Mapping[str, str]) -> str:
             return f"routed by {'the host' if hop.sandbox == HOST else hop.sandbox}"
         case "answer":
             address, owner = format_ip(hop.frame[28:32]), format_mac(hop.frame[22:28])
-            return f"neighbour row: {address} has {owner}; no ARP question is necessary"
+            return f"neighbour row: {address} has {owner}; the host answers by itself"
         case "encapsulate":
             spare = f"; a copy was dropped ({hop.verdict})" if hop.verdict else ""
             return _explain_departure(hop, nodes) + spare

@@ -18,7 +18,7 @@ class Key(msgspec.Struct, frozen=True, kw_only=True):
     label: str
     """The key with names in place of ids."""
     value: str
-    """What the writer has put there, in words."""
+    """What the writer has put there, or what a watch event makes its host do, in words."""
 
 
 class Entry(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -52,7 +52,8 @@ def list_entries(story: Iterable[Step], mask: Callable[[str], str] = str) -> lis
             entries.append(by_revision[group])
         entry = by_step[step.id] = by_revision[group]
         if (change := step.change) is not None:
-            action, value = "delete" if change.is_deletion else "put", step.text * (step.kind == "write")
+            action = "delete" if change.is_deletion else "put"
+            value = "" if step.kind == "lease" else step.text
             entry.keys.append(Key(action=action, key=change.key, label=change.label, value=value))
         parents = {by_step[cause].id for cause in step.causes if cause in by_step}
         entry.causes = sorted(parent for parent in parents.union(entry.causes) if parent < entry.id)
@@ -71,7 +72,7 @@ def _new_entry(number: int, at_s: float, step: Step, mask: Callable[[str], str])
         kind=step.kind,
         source=source,
         target=target,
-        text="" if step.kind == "write" else step.text,
+        text="" if step.kind in ("write", "watch") else step.text,
         fields=fields,
         revision=step.change.revision if step.change else 0,
         is_heartbeat=step.causes == (steps.HEARTBEAT,),

@@ -85,6 +85,8 @@ def word_entry(entry: Entry, *, is_brief: bool) -> Line | None:
             return new_line(entry, f"in its own store, not in etcd: {shown[0]}", shown[1:])
         case "lease":
             return new_line(entry, f"{entry.text} (revision {entry.revision})", map(_word_key, entry.keys))
+        case "watch" if any(key.value for key in telling):
+            return new_line(entry, f"watch event, revision {entry.revision}", map(_word_key, telling))
         case "watch":
             first = min(telling, key=lambda key: len(key.label))
             more = f" and {len(telling) - 1} more" if telling[1:] else ""
@@ -136,8 +138,11 @@ def word_rows(rows: Sequence[Entry], *, is_brief: bool) -> list[str]:
         table, network = row.fields.get("table", ""), row.fields["network"]
         entry, value = row.fields.get("entry", ""), row.fields.get("value", "")
         shared, listed = (entry, value) if table == "balancer" else (value, entry)
+        remarks = [row.fields["name"]] if row.fields.get("name") else []
         if "mac" in row.fields and not is_brief:
-            listed += f" (MAC {row.fields['mac']})"
+            remarks.append(f"MAC {row.fields['mac']}")
+        if remarks:
+            listed += f" ({', '.join(remarks)})"
         if not (is_brief and table == "forwarding" and network == "ingress"):
             groups[row.text, table, network, shared].append(listed)
     worded = []
@@ -151,7 +156,8 @@ def word_rows(rows: Sequence[Entry], *, is_brief: bool) -> list[str]:
         elif table == "name":
             worded.append(f"{start} {subject}at {shared}")
         elif table == "balancer":
-            worded.append(f"{start} {shared} {ended}leads to {', '.join(every)}")
+            called = shared if shared.startswith("port ") else f"the service's address {shared}"
+            worded.append(f"{start} {called} {ended}leads to {', '.join(every)}")
         else:
             worded.append(f"{start} {subject}behind the VXLAN tunnel to {shared}")
     return worded

@@ -25,12 +25,12 @@ FAULTS = (
 )
 
 
-def losses(frame: bytes, *places: str) -> list[str]:
+def losses(frame: bytes, *places: str, cut_off=()) -> list[str]:
     """The lines about the loss of a frame, while all FAULTS hit some packets."""
     steps = PacketHopCollector()
     steps.hops = steps.paths.add("node-1", seen(frame, "transmit probe eth0", *places))
     faults = tuple((node, ActiveFault(fault, 9, 1)) for node, fault in FAULTS)
-    capture = ClusterCapture(Mock(is_remote=False, nodes=[]), steps, faults, ())
+    capture = ClusterCapture(Mock(is_remote=False, nodes=[]), steps, faults, (), cut_off=cut_off)
     probe = Probe("node-1", "probe", SERVER, SERVER, 80)
     path = path_of_probe(capture, Mock(container="probe", route=""), probe, 1, "")
     return [line for line in format_path(path) if "LOST" in line]
@@ -39,6 +39,11 @@ def losses(frame: bytes, *places: str) -> list[str]:
 def test_faults_on_other_traffic_do_not_hide_unanswered_arp():
     (line,) = losses(WHO_HAS, "deliver web eth0")
     assert line.endswith("ARP for 10.0.1.3: no host or container there has this address")
+
+
+def test_unanswered_arp_names_the_hosts_that_are_cut_off():
+    (line,) = losses(WHO_HAS, "deliver web eth0", cut_off=("node-3",))
+    assert "A partition cuts off node-3" in line
 
 
 def test_only_the_fault_at_the_drop_is_blamed():

@@ -67,9 +67,17 @@ def test_a_partition_is_followed_until_the_task_has_moved_and_so_is_its_healing(
         r"\+ balancer table of app",
     )
     assert "Not over yet" not in said
+    [old] = set(
+        re.findall(r"no longer leads to ([\d.]+)", said.partition("gives node-2")[0].split("lease of")[-1])
+    )
     said = sh("shoal trace -- shoal chaos heal")
     assert_in_order(said, "put members/node-2", "db is at", "container.die")
-    assert_in_order(said, "reaches etcd again", "watch event[^\n]*delete members/node-2")
+    assert not re.search(rf"\+ balancer table [^\n]* {re.escape(old)}\b", said.partition("put members")[2]), (
+        said
+    )
+    assert_in_order(said, "node-2 +hears from etcd that its lease has ended", "node-2 -> etcd +transaction")
+    assert_in_order(said, "watches etcd again", "watch event[^\n]*delete members/node-2")
+    assert_in_order(said, "desired state to shutdown, so node-2 stops it", "container.die")
 
 
 @pytest.mark.release
@@ -94,4 +102,31 @@ def test_a_script_keeps_its_output_and_exit_code_and_may_call_any_host(sh):
     assert trace["exit_code"] == 7
     assert "sent nothing to cluster" in sh("shoal trace -- true")
     assert "code 127" in sh("shoal trace -- no-such-program || echo code $?")
+    assert "shoal trace -- docker ps -a" in sh("fails shoal trace docker ps -a")
     assert "or a command after" in sh("fails shoal trace --")
+
+
+@pytest.mark.parametrize(
+    ("options", "promise"),
+    [
+        ("--for 1s", "It counts as Down only if its lease ends meanwhile. This cut is too short to move a"),
+        ("--for 1m --flap 1s", "its tasks move only if it then stays away for 15 s"),
+    ],
+)
+def test_a_brief_partition_promises_no_failover(sh, options, promise):
+    assert promise in sh(f"shoal chaos partition node-3 {options}")
+
+
+def test_a_host_that_is_back_in_time_keeps_its_tasks(sh):
+    sh("docker service create -d --name api --replicas 3 --network app nginx; shoal wait 2s")
+    said = sh("shoal trace -- shoal chaos partition node-3 --for 5s")
+    assert_in_order(said, "too short to move a task", "gives node-3 15 s", "calls off the move")
+    assert "desired state: shutdown" not in said
+
+
+def test_only_the_new_leader_acts_for_a_leader_that_was_cut_off(sh):
+    sh("docker service create -d --name api --replicas 3 --network app nginx; shoal wait 2s")
+    cut = sh("shoal trace -- shoal chaos partition node-1 --for 5m")
+    healed = sh("shoal trace -- shoal chaos heal")
+    assert not re.search(r"\d +node-1 [^\n]*(as leader|Txn: refused)", cut + healed), cut + healed
+    assert_in_order(cut, "node-2 leads", "node-2 +as leader, gives node-1 15 s", "replaces the tasks")
