@@ -11,6 +11,7 @@ IPV4 = 2
 
 _REQUEST, _NESTED, _TYPE_MASK = 0x1, 0x8000, 0x3FFF
 _ERROR, _DONE = 2, 3
+_BATCH_BEGIN, _BATCH_END, _NFTABLES = 0x10, 0x11, 10
 _HEADER, _ATTRIBUTE = struct.Struct("=IHHII"), struct.Struct("=HH")
 
 type Attributes = Sequence[tuple[int, int | str | bytes | Attributes]]
@@ -31,6 +32,12 @@ def message(kind: int, flags: int, header: bytes, attributes: Attributes = ()) -
     """Return a request. ``header`` is the fixed part that the subsystem puts before the attributes."""
     body = header + _encode(attributes)
     return _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, 0, 0) + body
+
+
+def transaction(changes: bytes) -> bytes:
+    """Return a request that makes these changes of nftables together, or none of them."""
+    header = struct.pack("!BBH", 0, 0, _NFTABLES)
+    return message(_BATCH_BEGIN, 0, header) + changes + message(_BATCH_END, 0, header)
 
 
 def _encode(attributes: Attributes) -> bytes:

@@ -19,13 +19,13 @@ from ...wire import ethernet
 COUNT_S = 1.0
 """Time between two reads of the counter, while a port is open."""
 
-_BEGIN, _END, _NFTABLES, _NETDEV = 0x10, 0x11, 10, 5
+_NFTABLES, _NETDEV = 10, 5
 _DELETE_TABLE, _ADD_ELEMENTS, _DELETE_ELEMENTS, _GET_OBJECT = (
     _NFTABLES << 8 | kind for kind in (2, 12, 14, 19)
 )
 _TABLE, _NAME, _ELEMENTS, _ELEMENT, _KEY, _VALUE = 1, 2, 3, 1, 1, 1
 _OBJECT_TYPE, _OBJECT_DATA, _IS_COUNTER, _BYTES, _PACKETS = 3, 4, 1, 1, 2
-_HEADER, _BATCH = struct.pack("!BBH", _NETDEV, 0, 0), struct.pack("!BBH", 0, 0, _NFTABLES)
+_HEADER = struct.pack("!BBH", _NETDEV, 0, 0)
 
 
 class LoopbackGate:
@@ -53,9 +53,7 @@ class LoopbackGate:
         self._count()
 
     def _commit(self, changes: bytes) -> None:
-        netlink.ask(
-            self._netfilter, netlink.message(_BEGIN, 0, _BATCH) + changes + netlink.message(_END, 0, _BATCH)
-        )
+        netlink.ask(self._netfilter, netlink.transaction(changes))
 
     def _count(self) -> None:
         if self._counting is not None:

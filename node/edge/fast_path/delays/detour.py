@@ -19,8 +19,8 @@ ENTRANCE, EXIT = "to-delay", "from-delay"
 _PORT, _BRIDGE, _MTU = "port", "line", 65_535
 _BRIDGE_CALLS_IP = [Path(f"/proc/sys/net/bridge/bridge-nf-call-{name}") for name in ("iptables", "ip6tables")]
 _FAMILIES = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
-_BEGIN, _END, _NEW_RULE, _NFTABLES = 0x10, 0x11, 10 << 8 | 6, 10
-"""Message types of linux/netfilter/nfnetlink.h and nf_tables.h, and the subsystem of the last."""
+_NEW_RULE = 10 << 8 | 6
+"""A message type of linux/netfilter/nf_tables.h. Its attributes follow."""
 _RULE_TABLE, _RULE_CHAIN, _RULE_EXPRESSIONS, _ELEMENT, _NAME, _DATA = 1, 2, 4, 1, 1, 2
 _TARGET_NAME, _TARGET_REVISION, _TARGET_INFO = 1, 2, 3
 
@@ -100,11 +100,11 @@ class QueueRules:
             (_RULE_CHAIN, chain),
             (_RULE_EXPRESSIONS, [(_ELEMENT, [(_NAME, "target"), (_DATA, target)])]),
         ]
-        header, batch = struct.pack("!BBH", _FAMILIES[family], 0, 0), struct.pack("!BBH", 0, 0, _NFTABLES)
+        header = struct.pack("!BBH", _FAMILIES[family], 0, 0)
         added = netlink.message(_NEW_RULE, netlink.CREATE | netlink.APPEND, header, rule)
         with open_netfilter_socket() as link:
             try:
-                netlink.ask(link, netlink.message(_BEGIN, 0, batch) + added + netlink.message(_END, 0, batch))
+                netlink.ask(link, netlink.transaction(added))
             except FileNotFoundError:
                 raise OSError("the kernel has no queue in nftables (nft_queue or xt_NFQUEUE)") from None
 
