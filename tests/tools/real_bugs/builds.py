@@ -1,5 +1,6 @@
 """Gets builds of systems from Debian, conda-forge and PyPI. They stay in the cache; nothing is installed."""
 
+import fcntl
 import re
 import shutil
 import subprocess
@@ -39,11 +40,17 @@ class Build:
     def folder(self) -> Path:
         """Return the folder of the build, and download it first if necessary. Raises NoPackages."""
         folder = cache() / "builds" / f"{self.packages[0]}-{self.version}"
-        if (folder / "ready").exists():
-            return folder
+        if not (folder / "ready").exists():
+            folder.parent.mkdir(parents=True, exist_ok=True)
+            with Path(f"{folder}.lock").open("w") as lock:  # tests run side by side
+                fcntl.flock(lock, fcntl.LOCK_EX)
+                if not (folder / "ready").exists():
+                    self._download(folder)
+        return folder
+
+    def _download(self, folder: Path) -> None:
         print(f"downloading {self.packages[0]} {self.version} from {self.source}", file=sys.stderr)
         shutil.rmtree(folder, ignore_errors=True)
-        folder.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=folder.parent) as scratch:
             root = Path(scratch, "root") if self.files else folder
             self._unpack(root, Path(scratch))
@@ -54,7 +61,6 @@ class Build:
                 for path in (*found, *self._libraries_of(found, root)):
                     Path(shutil.copy(path, folder)).chmod(0o755)
         (folder / "ready").touch()
-        return folder
 
     def _libraries_of(self, programs: list[Path], root: Path) -> list[str]:
         """Return the libraries that conda-forge has brought along for these programs."""
