@@ -150,7 +150,7 @@ def link_down(**scope: Any) -> FaultStep:
     \b
     shoal chaos link-down --container db                      all its links
     shoal chaos link-down --container router --network left   one link
-    shoal chaos link-down --network left --for 10s            as if a switch failed
+    shoal chaos link-down --network left --for 10s            as a failed switch
     """
     return LinkDownStep(**scope)
 
