@@ -18,6 +18,7 @@ ALLOWED = {
         "shoal up",
     ): "the first command of a page, whose others name no cluster either",
     ("shoal/cli/commands/incident.py", "shoal env"): "the same",
+    ("shoal/cli/commands/trace.py", "shoal trace"): "her own words, with the one that she has left out",
     ("shoal/cluster/capture/recording.py", "shoal capture"): "the program that wrote a file",
     ("shoal/scenario/schema/fault_steps.py", "shoal chaos"): "the examples in help texts",
     ("shoal/scenario/schema/call_fault_steps.py", "shoal chaos"): "the same",

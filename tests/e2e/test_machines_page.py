@@ -55,6 +55,6 @@ def test_two_laptops_from_nothing_to_a_ping(room: Room) -> None:
     assert re.search(r"node-2 +Ready", run(anna, export, web))
     assert "3 packets received" in run(ben, ping)
     run(anna, f"export SHOAL_HOME={anna.directory}", chaos)
-    assert "100% packet loss" in ben.start("sh", "-c", ping).all()
+    assert "majority of the managers" in ben.start("sh", "-c", ping).all()  # the worker has lost its manager
     home = f"export SHOAL_HOME={anna.directory}"
     run(anna, home, "shoal down --name classroom")  # ends the gateway that `shoal connect` has started
