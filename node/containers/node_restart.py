@@ -5,6 +5,7 @@ Source: moby daemon/daemon.go (Shutdown, restore).
 
 import asyncio
 
+from ..errors import NotFound
 from ..model.times import format_rfc3339
 from ..runtime.signals import SIGKILL
 from .container_records import ContainerRecordStore
@@ -38,7 +39,10 @@ async def stop_containers(
 async def _stop_container(
     identity: str, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor, grace_s_max: float
 ) -> None:
-    container, instance = await instances.find_when_state_is_stable(identity)
+    try:
+        container, instance = await instances.find_when_state_is_stable(identity)
+    except NotFound:  # it has ended meanwhile, and had --rm
+        return
     if instance.restart is not None:
         await supervisor.stop_restarting(container, instance)
     if instance.task is not None:
