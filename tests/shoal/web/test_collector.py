@@ -23,7 +23,7 @@ async def test_no_host_is_recorded_before_all_have_answered(monkeypatch, tmp_pat
         for name in ("node-1", "node-2", "node-3")
     ]
     cluster = SimpleNamespace(
-        name="it", nodes=nodes, is_simulated=False, is_remote=False, record_path=tmp_path
+        name="it", nodes=nodes, is_simulated=False, is_remote=False, record_path=tmp_path, lost_members={}
     )
     slow_node_answers, answers = asyncio.Event(), Counter()
 
